@@ -43,6 +43,8 @@ pub struct DriverHost {
     /// The env files that were read, without their secrets.
     pub env_files: EnvFiles,
     pub wiring: crate::run_variables::Wiring,
+    /// The variables of a run on a server, with which the env files were read.
+    pub owner: Option<std::sync::Arc<executor_secret::variables::OwnedVariables>>,
     /// By path, the secrets that this run takes from an env file of another run.
     pub borrowed_secrets: BTreeMap<String, BTreeSet<String>>,
 }

@@ -191,13 +191,19 @@ pub(super) fn validate<'d>(
     });
     let files = texts.files.clone();
     match loaded {
-        Some((loaded, ClientKeys { builds, watches, syncs }))
+        Some((mut loaded, ClientKeys { builds, watches, syncs }))
             if out.is_empty() && document.syntax.is_empty() =>
         {
             let root = Section::root(&tree, &mut Report::default());
             let refused = host_mounts::check(&root, &loaded, &host, registry, &mut out);
             let exposures = (!refused.is_empty())
                 .then(|| Box::new(Problems::new(files.clone(), refused, Vec::new())));
+
+            let owner = document.owner.clone();
+            let mut wiring = document.wiring();
+            if let Some(owner) = owner.as_ref().filter(|owner| !owner.run.overriding.is_empty()) {
+                loaded.shape = wiring.overridden(&loaded.shape, owner);
+            }
             Ok((
                 Resolved {
                     loaded: Loaded { digest: document.digest(), ..loaded },
@@ -209,7 +215,8 @@ pub(super) fn validate<'d>(
                     private_files: super::private_files::of(&tree, base_dir(source)),
                     driver: DriverHost {
                         env_files: document.env_files(),
-                        wiring: document.wiring(),
+                        wiring,
+                        owner,
                         borrowed_secrets: document.borrowed_secrets(),
                         ..host.with_inputs(&tree, base_dir(source))
                     },

@@ -7,17 +7,18 @@ use std::{
     sync::Arc,
 };
 
-use executor_secret::variables::{EnvReference, OwnedVariables, RunVariables};
+pub use executor_secret::variables::Listed;
+use executor_secret::variables::{EnvReference, OwnedVariables, RunVariables, Seed};
 use reconciler_core::{
     desired::{ClusterShape, SecretRef},
-    id::GroupId,
+    id::{GroupId, RevisionDigest},
     redact::MARK,
     release::{BootEdit, EnvFiles},
     tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
-pub use crate::assemble::wiring::{Listed, Wiring};
+pub use crate::assemble::wiring::Wiring;
 use crate::delivered::{self, SecretValues};
 
 /// One version of a run's variables. It holds secrets, so it has no `Debug`.
@@ -30,6 +31,25 @@ pub struct StoredVariables {
     pub wiring: Wiring,
     /// The secrets that the driver reads only when it starts, such as the key of a provider.
     pub of_driver: BTreeSet<SecretRef>,
+    /// The last changes of `env`, oldest first. Releases cannot stand in for this: a change that
+    /// replaces no node makes none, and a move takes only the newest version along.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<Change>,
+}
+
+/// The variables that one `env set` or `env unset` has changed, as they were before.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Change {
+    pub names: BTreeSet<String>,
+    pub before: RunVariables,
+}
+
+/// The variable that `secret` reads. It is empty for a file.
+pub fn name_of(secret: &SecretRef) -> &str {
+    match secret {
+        SecretRef::Env(text) => EnvReference::name_of(text),
+        SecretRef::File(_) => "",
+    }
 }
 
 /// A group could not be filled with the new values.
@@ -82,7 +102,12 @@ impl StoredVariables {
 
     /// The values as the server sees them.
     pub fn owned(&self) -> Arc<OwnedVariables> {
-        Arc::new(OwnedVariables { run: self.values.clone(), checkout: None })
+        Arc::new(OwnedVariables { run: self.values.clone(), checkout: None, seed: Seed::default() })
+    }
+
+    /// A digest of each value that the env files of a checkout cannot bring back.
+    pub fn only_by_hand(&self) -> BTreeMap<&str, RevisionDigest> {
+        self.values.only_by_hand(|name| !self.wiring.overridden_in(name, &self.values).is_empty())
     }
 
     pub fn list(&self) -> Vec<Listed> {
@@ -110,7 +135,7 @@ impl StoredVariables {
         let owners = [self.owned(), next.owned()];
         for group in live.groups() {
             let name = &group.group;
-            let [old, new] = owners.each_ref().map(|owner| self.wiring.fill(name.as_str(), owner));
+            let [old, new] = owners.each_ref().map(|owner| next.wiring.fill(name.as_str(), owner));
             let new = new.map_err(|report| {
                 let problem = report
                     .iter()

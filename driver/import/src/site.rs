@@ -133,6 +133,7 @@ impl Site {
         deploy.set("atomic", Value::Flag(true));
         deploy.set("strict", Value::Flag(true));
         let Some(first) = self.first_host() else { return vec![deploy] };
+        deploy.set("env", Value::text("server"));
         let entry = |(name, address): &(String, String)| {
             Value::fields([
                 ("name", Some(Value::text(name))),

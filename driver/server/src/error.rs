@@ -288,6 +288,8 @@ pub(crate) enum VariablesError {
     NotDeployed,
     #[error("this server lacks the newest version of the run's variables")]
     Lost { by_hand: BTreeSet<String> },
+    #[error("the run has no change of `env` to undo")]
+    NothingToUndo,
     #[error(transparent)]
     Unfit(UnfitGroup),
     #[error("the deployed file uses {name} as a secret, and could not read it ({why})")]
@@ -301,6 +303,7 @@ impl From<VariablesError> for Failure {
         let mut failure = Self::new(Exit::Refused, error.to_string());
         match error {
             VariablesError::NotDeployed => failure.hint("levelhead up -d"),
+            VariablesError::NothingToUndo => failure.hint("set the earlier value with `levelhead env set NAME`"),
             VariablesError::Lost { by_hand } => {
                 if !by_hand.is_empty() {
                     failure.details.push(format!("These came from `env set`: {}.", Vec::from_iter(by_hand).join(", ")));
@@ -310,7 +313,7 @@ impl From<VariablesError> for Failure {
             VariablesError::Unfit(_) | VariablesError::InUse { .. } => {
                 Self { exit: Exit::Invalid, ..failure }.hint("give it a valid value, or first deploy a file that does not need it")
             }
-            VariablesError::NotInFiles(_) => failure.hint("restore `[driver] host`, copy them from `levelhead env export FILE` into your env file, and deploy once before the move"),
+            VariablesError::NotInFiles(_) => failure.hint("restore `[driver] host`; copy them from `levelhead env export FILE` into your env file or `boot.env`, and `env unset` those in `boot.env`; then deploy without `deploy.env`, and repeat the move"),
         }
     }
 }

@@ -38,4 +38,6 @@ pub use checkout::{
 };
 pub use error::{Outcome, cannot};
 pub use messages::Hello;
-pub use server::{Assignment, RunningCommand, VariablesChange, discard_ended_commands, serve};
+pub use server::{
+    Assignment, RunningCommand, VariablesChange, VariablesRequest, discard_ended_commands, serve,
+};

@@ -122,6 +122,9 @@ pub(crate) struct KnownVariables {
     /// Their id in the journal.
     pub(crate) id: Option<String>,
     pub(crate) stored: StoredVariables,
+    /// True if they have been through a deploy that succeeded.
+    #[serde(default)]
+    pub(crate) is_seeded: bool,
     /// Those of the last `up`, which may have failed.
     pub(crate) offered: Option<RunVariables>,
     /// Set if this server lacks the newest version: the variables in it that no env file has.

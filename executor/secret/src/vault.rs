@@ -58,7 +58,7 @@ impl fmt::Display for Missing {
         write!(
             f,
             "{} for {} cannot be read ({})",
-            written::shown(&self.reference),
+            written::named(&self.reference),
             self.variable,
             self.why
         )

@@ -129,7 +129,7 @@ impl Versions {
                 let value = Ok(started.or(self.proven.get(reference))?.clone());
                 return Some(Shipped { reference: reference.clone(), value, whole: None, reader });
             }
-            Reader::Node(revision) => in_use.set_of(revision),
+            Reader::Node(revision) => in_use.set_with(revision, reference),
         };
         let Some(set) = self.sets.get(id?) else {
             let is_error =

@@ -101,6 +101,16 @@ pub fn shown(reference: &SecretRef) -> String {
     if redacted.contains(MARK) { format!("cmd:{redacted}") } else { reference.to_string() }
 }
 
+/// Like [`shown`], without the env files of a variable.
+pub fn named(reference: &SecretRef) -> String {
+    match reference {
+        SecretRef::Env(text) if reference.command().is_none() => {
+            format!("env:{}", crate::variables::EnvReference::name_of(text))
+        }
+        SecretRef::Env(_) | SecretRef::File(_) => shown(reference),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use reconciler_model::desired::{BootSpec, DesiredNodeShape, JoinMode};

@@ -37,17 +37,18 @@ pub use self::{
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
     restore::{NoRollback, Rollback, Scope, restore},
     retry::retries,
-    rotation::{VariablesEdit, newer_secrets, restarted, with_setups_repeated},
+    rotation::{VariablesEdit, newer_secrets, restarted, with_setups_repeated, with_variables},
     routes::{loosened_login, with_logins_of},
     stage::{Course, Stage},
     target::{course_of_reversal, course_of_rollback},
     turn::{Busy, busy, is_in_effect, newer_release},
+    values::tries_only_variables,
 };
 pub use crate::desired::settings::{
     code::{BUILT_REGISTRY, Install, Source, UNBUILT},
     releases::{
-        BootEdit, EnvFiles, Fallback, FileCounts, KEPT, KeptShape, KeptVariable, Kind, Outcome,
-        Pending, Refresh, Release, ReleaseNote, Releases, Step, Values, ValuesInUse,
+        BootEdit, EnvFiles, FileCounts, KEPT, KeptShape, KeptVariable, Kind, Outcome, Pending,
+        Refresh, Release, ReleaseNote, Releases, Step, Values, ValuesInUse,
     },
 };
 

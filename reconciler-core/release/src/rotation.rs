@@ -51,10 +51,7 @@ impl VariablesEdit {
 }
 
 /// The same generation with `specs`, which differ only in their variables.
-pub(super) fn with_variables(
-    shape: &ClusterShape,
-    specs: Vec<(GroupId, Arc<NodeSpec>)>,
-) -> ClusterShape {
+pub fn with_variables(shape: &ClusterShape, specs: Vec<(GroupId, Arc<NodeSpec>)>) -> ClusterShape {
     let mut next = shape.with_specs(specs).at_generation(shape.generation);
     // A revision that the run has never had comes without the options of its probes.
     for name in shape.groups().map(|group| &group.group) {
@@ -63,7 +60,7 @@ pub(super) fn with_variables(
     next
 }
 
-pub(super) fn uses_rotated(spec: &NodeSpec, values: &Values) -> bool {
+fn uses_rotated(spec: &NodeSpec, values: &Values) -> bool {
     spec.all_secrets().secret_env.values().any(|secret| values.rotated.contains(secret))
 }
 

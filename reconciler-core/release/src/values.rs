@@ -1,21 +1,30 @@
 //! Decides which revisions get the secrets of a deploy, and when those become the run's own.
 
-use alloc::vec::Vec;
-
-use super::{
-    Deploy, Fallback, Kind, Outcome, Refresh, Releases, Values, ValuesInUse, outcome::Progress,
-    rotation::uses_rotated,
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
 };
+
+use super::{Deploy, Kind, Outcome, Refresh, Releases, Values, ValuesInUse, outcome::Progress};
 use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
-    id::{GroupId, RevisionDigest},
-    time::Timestamp,
+    observed::ClusterState,
 };
 
 /// A run without secrets or env files stores nothing about them.
 pub(super) fn has_any(shape: &ClusterShape, deploy: &Deploy<'_>) -> bool {
     deploy.note.values != Values::default()
         || shape.groups().any(|group| !group.spec.all_secrets().secret_env.is_empty())
+}
+
+/// True if only changes of `env` are being rolled out. Once the driver has undone those, the run is as
+/// its file and its variables declare it, so nothing is left for a person to repair.
+pub fn tries_only_variables(observed: &ClusterState, live: &ClusterShape) -> bool {
+    let releases = live.origin().releases.list.iter().rev();
+    let mut open = releases
+        .take_while(|release| observed.result_of(release) != Some(Outcome::Deployed))
+        .peekable();
+    open.peek().is_some() && open.all(|release| release.refresh == Some(Refresh::Variables))
 }
 
 /// The groups whose declared revision has yet to prove itself.
@@ -91,64 +100,72 @@ pub(super) fn settle(releases: &mut Releases, progress: &Progress<'_>) {
     }
 }
 
-/// Lets the old nodes of an update keep the secrets that they run with. `progress` is of the shape
-/// that has replaced `old`.
+/// Gives the current secrets to the groups that a person stops, or restarts in place. `progress` is
+/// of the shape that has replaced `old`.
 pub(super) fn follow_fallbacks(
     values: &mut ValuesInUse,
     old: &ClusterShape,
     progress: &Progress<'_>,
 ) {
-    values.fallbacks.retain(|name, fallback| {
-        let Some((before, group)) = old.group(name).zip(progress.live.group(name)) else {
-            return false;
-        };
-        if group.count == 0 {
-            return false;
-        }
-        if group.revision == fallback.revision {
-            // A person who restarts the nodes in place asks for the present values.
-            fallback.is_active &= before.power == group.power;
-            return true;
-        }
-        // If every node has started with the new values since, the old ones may be revoked by now.
-        fallback.is_active |= ready_times(progress, name, fallback.revision)
-            .any(|since| since <= fallback.ready_since);
-        fallback.is_active
-    });
-}
+    let pairs = || old.groups().filter_map(|old| Some((old, progress.live.group(&old.group)?)));
 
-fn ready_times(
-    progress: &Progress<'_>,
-    group: &GroupId,
-    revision: RevisionDigest,
-) -> impl Iterator<Item = Timestamp> {
-    let nodes = progress.observed.group(group).into_iter().flat_map(|seen| seen.records());
-    nodes.filter(move |node| node.revision == revision && node.is_ready()).map(|node| node.since)
-}
+    // A release restarts the callers of its groups too, and may fail.
+    if pairs().any(|(before, after)| before.revision != after.revision) {
+        return;
+    }
 
-/// Remembers the present secrets for the services that have not tried those of `staged`.
-fn add_fallbacks(values: &mut ValuesInUse, staged: &Values, progress: &Progress<'_>) {
-    let live = progress.live;
-    values
-        .fallbacks
-        .retain(|name, old| live.group(name).is_some_and(|group| group.revision == old.revision));
-    for group in live.groups().filter(|group| group.policy.kind == GroupKind::Service) {
-        let revision = group.revision;
-        if values.on_trial.contains_key(&revision) || !uses_rotated(&group.spec, staged) {
-            continue;
-        }
-        let times = || ready_times(progress, &group.group, revision);
-        let earlier = values.fallbacks.remove(&group.group);
-        let earlier =
-            earlier.filter(|old| old.is_active || times().any(|since| since <= old.ready_since));
-        let set = earlier.map(|old| old.set).or_else(|| values.current.secrets.clone());
-        if let Some((set, ready_since)) = set.zip(times().max()) {
-            values.fallbacks.insert(
-                group.group.clone(),
-                Fallback { revision, set, ready_since, is_active: false },
-            );
+    for (before, after) in pairs() {
+        if after.count == 0 || before.power != after.power {
+            values.untried.remove(&after.revision);
+            values.fallbacks.remove(&after.group);
         }
     }
+}
+
+/// True if a node of the group's declared revision is ready or has completed.
+fn works(progress: &Progress<'_>, group: &RunNodeGroupSpec) -> bool {
+    let mut nodes =
+        progress.observed.group(&group.group).into_iter().flat_map(|seen| seen.records());
+    nodes.any(|node| node.revision == group.revision && (node.is_ready() || node.is_completed()))
+}
+
+/// Keeps the services that a deploy has left running on the last tried value of each secret.
+///
+/// `up` may bring a mistyped secret without replacing any node, and a crash must not be its first
+/// trial. Once any group has succeeded with a value, the one before may be revoked, so all get it.
+fn hold_back_untried(values: &mut ValuesInUse, staged: &Values, progress: &Progress<'_>) {
+    let mut tried = BTreeSet::new();
+    let mut left_running = Vec::new();
+
+    // A service that is down has nothing to lose, and the new value may be its repair.
+    for group in progress.live.groups().filter(|group| works(progress, group)) {
+        if values.on_trial.contains_key(&group.revision) {
+            tried.extend(group.spec.all_secrets().secret_env.values().cloned());
+        } else if group.policy.kind == GroupKind::Service {
+            left_running.push(group);
+        }
+    }
+
+    let mut untried = BTreeMap::new();
+    for group in &left_running {
+        let mut sets = values.untried.get(&group.revision).cloned().unwrap_or_default();
+        for secret in group.spec.all_secrets().secret_env.values() {
+            if let Some(set) = &values.current.secrets
+                && staged.rotated.contains(secret)
+            {
+                sets.entry(secret.clone()).or_insert_with(|| set.clone());
+            }
+        }
+
+        sets.retain(|secret, _| !tried.contains(secret));
+        if !sets.is_empty() {
+            untried.insert(group.revision, sets);
+        }
+    }
+    values.untried = untried;
+    values.fallbacks.retain(|_, old| {
+        old.is_active && left_running.iter().any(|group| group.revision == old.revision)
+    });
 }
 
 pub(super) fn accept(releases: &mut Releases, progress: &Progress<'_>) {
@@ -156,7 +173,7 @@ pub(super) fn accept(releases: &mut Releases, progress: &Progress<'_>) {
     let first = releases.last_number().saturating_add(u64::from(!has_release));
     let values = &mut releases.values;
     let Some(staged) = values.staged.take() else { return };
-    add_fallbacks(values, &staged, progress);
+    hold_back_untried(values, &staged, progress);
     let rotated = staged.rotated.into_iter().map(|secret| (secret, first));
     values.changed_in.extend(rotated);
     values.changed_in.retain(|secret, _| {
@@ -168,6 +185,7 @@ pub(super) fn accept(releases: &mut Releases, progress: &Progress<'_>) {
     if staged.variables.is_some() {
         values.current.variables = staged.variables;
         values.current.set_by_hand = staged.set_by_hand;
+        values.current.overriding = staged.overriding;
     }
     values.is_refresh = false;
     if staged.secrets.is_some() {

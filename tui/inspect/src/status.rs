@@ -74,6 +74,13 @@ pub async fn run(context: &Context, args: &StatusArgs) -> Outcome {
             });
     show(context, args, status)?;
     warn_of_single_copies(context, has_standby);
+
+    // The call before has reported variables that cannot be read.
+    if let Some(Ok(warnings)) = tui_server::running().map(RunningCommand::unused_variables) {
+        for warning in warnings {
+            print::note(context.hints.text(&warning));
+        }
+    }
     Ok(Exit::Done)
 }
 

@@ -18,7 +18,7 @@ mod terminal;
 
 pub use checkout::{Checkout, Forwarded};
 pub use driver_server::{
-    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningCommand,
+    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningCommand, VariablesRequest,
     discard_ended_commands, remote_command::moved_to,
 };
 pub use remote_command::{

@@ -1,7 +1,6 @@
 //! The hooks of a person's command line while it runs on the server.
 
 use std::{
-    collections::BTreeMap,
     ffi::OsString,
     fs::File,
     io::{self, IsTerminal as _},
@@ -13,7 +12,7 @@ use std::{
 use driver_controller::StartMode;
 use driver_protocol::{Edit, query};
 use driver_server::{
-    Assignment, RunningCommand, VariablesChange, cannot, mark::MARK, remote_command::NewSets,
+    RunningCommand, VariablesChange, VariablesRequest, cannot, mark::MARK, remote_command::NewSets,
 };
 use executor_util::mutex::locked;
 use tui_session::{
@@ -66,9 +65,9 @@ pub fn running() -> Option<&'static RunningCommand> {
 /// Prepares a change of the run's variables. [`before_change`] stores its values.
 pub fn prepare_variables(
     running: &RunningCommand,
-    assignments: &BTreeMap<String, Assignment>,
+    request: &VariablesRequest,
 ) -> Result<VariablesChange, Failure> {
-    let change = running.prepare_variables(assignments)?;
+    let change = running.prepare_variables(request)?;
     *locked(&PREPARED) = Some(change.sets.clone());
     Ok(change)
 }

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use driver_syntax::{
@@ -19,6 +20,7 @@ use driver_syntax::{
         version::{FileVersion, rules},
     },
 };
+use executor_secret::variables::OwnedVariables;
 use reconciler_core::{release::EnvFiles, tree::CollectTree as _};
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
@@ -85,6 +87,8 @@ pub(crate) struct Document<'d> {
     /// False if an `extends` failed, so that a group may only seem to lack a key.
     is_complete: bool,
     filler: Filler,
+    /// The variables of a run on a server, with which the env files were read.
+    pub(crate) owner: Option<Arc<OwnedVariables>>,
     texts: &'d Texts<'d>,
 }
 
@@ -100,7 +104,8 @@ impl<'d> Document<'d> {
         let Inputs { variables, owned, .. } = texts.inputs;
         let filler =
             Filler::new(variables.clone(), owned.as_ref(), version, texts.base_dir.clone());
-        let mut document = Self { root, version, syntax, report, is_complete: true, filler, texts };
+        let mut document =
+            Self { root, version, syntax, report, is_complete: true, filler, owner: None, texts };
         document.read_env_files();
         let Self { root, filler, report, is_complete, .. } = &mut document;
         *is_complete = templates::apply(root, filler, report);
@@ -141,6 +146,10 @@ impl<'d> Document<'d> {
             if run.span().start >= base_len || (is_variable && !environment.own.is_empty()) {
                 environment.base_len = Some(base_len);
             }
+        }
+        if let Inputs { owned: Some(owner), variables, .. } = self.texts.inputs {
+            let owner = OwnedVariables::clone(owner);
+            self.owner = Some(filler.seed(&mut self.root, owner, variables, out));
         }
         for file in all() {
             let file = filler.as_needed(file.clone());

@@ -10,6 +10,7 @@ mod node_env;
 mod overlay;
 mod references;
 mod scope;
+mod seed;
 mod templates;
 pub(crate) mod tree;
 pub(crate) mod wiring;

@@ -222,7 +222,7 @@ impl Filler {
     }
 
     /// The text for `env` of a variable of the group's files, unless it is a credential or unset.
-    fn file_variable(
+    pub(super) fn file_variable(
         &mut self,
         name: &str,
         span: &Range<usize>,

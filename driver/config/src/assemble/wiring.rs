@@ -10,8 +10,12 @@ use driver_syntax::{
     diagnostics::diagnostic::{Report, Rules},
     parse::version::FileVersion,
 };
-use executor_secret::variables::{EnvFormat, OwnedVariables, names_in};
-use reconciler_core::{desired::BootSpec, tree::CollectTree as _};
+use executor_secret::variables::{EnvFormat, Listed, OwnedVariables, RunVariables, names_in};
+use reconciler_core::{
+    desired::{BootSpec, ClusterShape, NodeSpec, RunNodeGroupSpec, SecretRef},
+    release::with_variables,
+    tree::CollectTree as _,
+};
 use serde::{Deserialize, Serialize};
 use toml::{
     Spanned,
@@ -24,6 +28,7 @@ use super::{
     node_env::{Filled, NodeEnv, is_login, is_optional},
     tree::{self, Value},
 };
+use crate::run_variables::name_of;
 
 /// The uses of variables in one cluster file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +54,9 @@ pub(super) struct GroupWiring {
     declared: BTreeSet<String>,
     /// The values of `env` that have a variable. `None` stands for `{ optional = true }`.
     env: BTreeMap<String, Option<String>>,
+    /// The other values of `env`, where `env set` has overridden them. `env unset` puts them back.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    literals: BTreeMap<String, String>,
     /// The command, if it has a variable.
     command: Vec<String>,
 }
@@ -60,16 +68,6 @@ pub(super) struct GroupFile {
     pub(super) adds_names: bool,
     /// True if it comes from an overlay or from `--env-file`.
     pub(super) is_override: bool,
-}
-
-/// One variable of a run. It has no `Debug`.
-#[derive(PartialEq, Eq)]
-pub struct Listed {
-    pub name: String,
-    pub value: String,
-    pub is_secret: bool,
-    /// Its env file, or `None` for a value of `env set`.
-    pub file: Option<String>,
 }
 
 /// The strings of a value, or of its list.
@@ -103,9 +101,84 @@ impl GroupWiring {
         }
         wiring
     }
+
+    /// True if `env` has a value for `name` that is not made from the variable of that name.
+    fn sets_itself(&self, name: &str) -> bool {
+        let passes_it_on = match self.env.get(name) {
+            Some(Some(template)) => names_in(template).any(|used| used == name),
+            Some(None) => true,
+            None => false,
+        };
+        self.taken.contains(name) && !self.declared.contains(name) && !passes_it_on
+    }
 }
 
 impl Wiring {
+    /// The groups in whose `boot.env` the value of `env set` replaces that of `name`.
+    pub fn overridden_in(&self, name: &str, run: &RunVariables) -> Vec<&str> {
+        let groups = self.groups.iter().filter(|_| run.overriding.contains(name));
+        groups.filter(|(_, own)| own.sets_itself(name)).map(|(group, _)| group.as_str()).collect()
+    }
+
+    /// True if `group` has a value of its own for `name`, and so does not get that of `env set`.
+    pub fn shadows(&self, group: &RunNodeGroupSpec, name: &str, run: &RunVariables) -> bool {
+        let Some(own) = self.groups.get(group.group.as_str()) else { return false };
+        if !own.declared.contains(name) {
+            return own.sets_itself(name) && !run.overriding.contains(name);
+        }
+
+        let secret = group.spec.boot.secret_env.get(name);
+        secret.is_some_and(|secret| name_of(secret) != name)
+    }
+
+    /// Remembers the values in `shape` that `run` is about to override.
+    pub fn keep_literals(&mut self, shape: &ClusterShape, run: &RunVariables) {
+        for group in shape.groups() {
+            let Some(own) = self.groups.get_mut(group.group.as_str()) else { continue };
+            for name in &run.overriding {
+                if let Some(value) = group.spec.boot.env.get(name)
+                    && own.sets_itself(name)
+                    && !own.env.contains_key(name)
+                {
+                    own.literals.entry(name.clone()).or_insert_with(|| value.clone());
+                }
+            }
+        }
+    }
+
+    /// The shape of a file with the values of `env set` in place of those of `boot.env`.
+    ///
+    /// The specs keep what follows from the replaced values, such as the use of a service. They are
+    /// then the same as after `env set`, and `env unset` needs to restore only the value.
+    pub(crate) fn overridden(
+        &mut self,
+        shape: &ClusterShape,
+        owner: &Arc<OwnedVariables>,
+    ) -> ClusterShape {
+        self.keep_literals(shape, &owner.run);
+        let mut specs = Vec::new();
+        for group in shape.groups() {
+            let mut spec = NodeSpec::clone(&group.spec);
+            self.override_in(group.group.as_str(), owner, &mut spec.boot);
+            specs.push((group.group.clone(), Arc::new(spec)));
+        }
+        with_variables(shape, specs)
+    }
+
+    fn override_in(&self, group: &str, owner: &Arc<OwnedVariables>, boot: &mut BootSpec) {
+        let Some(own) = self.groups.get(group) else { return };
+        let (mut filler, mut out) = self.filler_without_files(owner);
+        for name in owner.run.overriding.iter().filter(|name| own.sets_itself(name)) {
+            if let Ok(Some(text)) = filler.file_variable(name, &(0..0), &mut out) {
+                boot.secret_env.remove(name);
+                boot.env.insert(name.clone(), text);
+            } else {
+                boot.env.remove(name);
+                boot.secret_env.insert(name.clone(), SecretRef::Env(name.clone()));
+            }
+        }
+    }
+
     pub(super) fn note_key(&mut self, path: &[&str], value: &Value<'_>) {
         if !matches!(path, ["group", _, "boot", "command"]) {
             for name in texts(value).flat_map(names_in) {
@@ -137,7 +210,7 @@ impl Wiring {
         }
     }
 
-    fn filler(&self, owner: &Arc<OwnedVariables>) -> (Filler, Report) {
+    fn filler_without_files(&self, owner: &Arc<OwnedVariables>) -> (Filler, Report) {
         let version = if self.is_version_1 { FileVersion::V1 } else { FileVersion::V2 };
         // No path below this exists, and the files are those of the run.
         let nowhere = PathBuf::from("/dev/null");
@@ -147,7 +220,11 @@ impl Wiring {
             warn_credentials: self.warns_of_credentials,
             lenient_placeholders: self.has_lenient_placeholders,
         };
-        let mut out = Report::with_rules(rules);
+        (filler, Report::with_rules(rules))
+    }
+
+    fn filler(&self, owner: &Arc<OwnedVariables>) -> (Filler, Report) {
+        let (mut filler, mut out) = self.filler_without_files(owner);
         for file in &self.project {
             filler.read_env_file(file, &mut out);
         }
@@ -164,7 +241,9 @@ impl Wiring {
         let (mut filler, mut out) = self.filler(owner);
         // A variable that turns out to be a credential is one in the strings before that, too.
         filler.fill_group(group, wiring, &mut out);
-        let boot = filler.fill_group(group, wiring, &mut out);
+        let mut boot = filler.fill_group(group, wiring, &mut out);
+        boot.env.extend(wiring.literals.clone());
+        self.override_in(group, owner, &mut boot);
         if out.is_empty() { Ok(boot) } else { Err(Box::new(out)) }
     }
 

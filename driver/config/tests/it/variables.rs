@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, fs};
 
 use driver_config::{
-    ConfigError, Inputs, Resolved, Source, identify_with, render, resolve, with_counts_for,
+    ConfigError, Inputs, Resolved, Source, identify_with, render, resolve,
+    run_variables::StoredVariables, with_counts_for,
 };
 use reconciler_core::desired::BootSpec;
 use tempfile::TempDir;
@@ -272,4 +273,22 @@ fn a_value_that_changes_when_it_is_read_is_named_but_not_shown() {
         .with(".env", "DB_PASSWORD=hunter$$2\nAPI_TOKEN='kept$$2'\n");
     let [warning] = &*project.resolved().warnings else { panic!("expected one warning") };
     assert!(warning.message.contains("DB_PASSWORD") && !format!("{warning:?}").contains("hunter"));
+}
+
+/// Release 0.1.4 wrote the fixture for `env set ALLOWED_HOSTS=stale.test`, which had no effect there.
+#[test]
+fn a_value_that_an_earlier_release_stored_stays_shadowed_until_it_is_set_again() {
+    let mut stored: StoredVariables =
+        serde_json::from_str(include_str!("variables_0_1_4.json")).unwrap();
+    let group = "boot.command = 'run'\nboot.env.ALLOWED_HOSTS = 'shop.test'";
+    let mut project = Project::new("deploy.env = 'server'", group, &[]);
+
+    project.inputs.owned = Some(stored.owned());
+    assert_eq!(pairs(&project.boot().env), ["ALLOWED_HOSTS=shop.test"]);
+    let shape = project.resolved().loaded.shape;
+    assert!(stored.wiring.shadows(shape.groups().next().unwrap(), "ALLOWED_HOSTS", &stored.values));
+
+    stored.values.overriding.insert("ALLOWED_HOSTS".to_owned());
+    project.inputs.owned = Some(stored.owned());
+    assert_eq!(pairs(&project.boot().env), ["ALLOWED_HOSTS=stale.test"]);
 }

@@ -100,6 +100,9 @@ impl Controller {
                 has_target && earlier.group(name).is_some()
             });
         }
+        if reconciler_core::release::tries_only_variables(&self.cluster, self.shape()) {
+            all.clear();
+        }
         let result = self.confirm_own(&Edit::Rollback { groups: returning }.into(), who, now);
         if let (Err(refusal), Some(_)) = (&result, baseline) {
             return Ok(self.give_up_baseline(refusal, now));

@@ -1,6 +1,10 @@
 //! Collects the settings of the whole run from their tables.
 
-use driver_syntax::{diagnostics::diagnostic::Report, keys, parse::reader::Section};
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    keys,
+    parse::reader::Section,
+};
 use reconciler_core::{desired::RunSettings, tree::CollectTree as _};
 
 use super::{budget, limits};
@@ -34,6 +38,14 @@ pub fn read(
     let deploy = root.sub("deploy", &keys::DEPLOY, out);
     settings.atomic = deploy.flag("atomic", out);
     settings.strict = deploy.flag("strict", out);
+    match deploy.text("env", out) {
+        Some(word) if word.value == "server" => settings.env_on_server = true,
+        Some(word) if word.value != "checkout" => {
+            let message = format!("unknown value `{}` for `deploy.env`", word.value);
+            out.push(Diagnostic::new(word.span, message).hint("use \"server\" or \"checkout\""));
+        }
+        Some(_) | None => {}
+    }
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings
 }

@@ -283,7 +283,7 @@ impl Checkout {
     fn run_of(&self, server: &Server) -> Outcome<RunOnServer> {
         let live = server.greeting.live.clone();
         let dir = absolute_path(&self.file).with_file_name("");
-        let variables = super::variables::owned(&server.greeting.variables, &dir);
+        let variables = super::variables::owned(&server.greeting.variables, live.as_ref(), &dir);
         Ok(RunOnServer {
             variables,
             uuid: self.uuid_on(server)?,
@@ -590,7 +590,7 @@ impl Checkout {
         if let Location::On(old) = &mut from {
             let known = std::mem::take(&mut old.greeting.variables);
             let by_hand: Vec<_> =
-                known.stored.values.only_by_hand().into_keys().map(str::to_owned).collect();
+                known.stored.only_by_hand().into_keys().map(str::to_owned).collect();
             match &mut to {
                 Location::On(new) => new.greeting.variables = known,
                 Location::Here if by_hand.is_empty() => {}

@@ -3,11 +3,10 @@
 //! A secret that is missing or outdated is left out, because a node that waits for it does less harm than
 //! one that starts with a wrong key. The command can be repeated until the server has them all.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
-use executor_secret::variables::Variables;
-use executor_util::atomic_file::if_found;
+use driver_config::{delivered::SecretValues, run_variables::name_of};
+use executor_secret::{variables::Variables, written};
 use reconciler_core::{desired::ClusterShape, tree::CollectTree as _};
 
 use super::{Checkout, delivery, keys::Fleet, server::Server, variables};
@@ -18,7 +17,6 @@ use crate::{
     hosts,
     messages::Request,
     remote_command::RemoteCommand,
-    server::variables::name_of,
 };
 
 impl Checkout {
@@ -56,57 +54,23 @@ impl Checkout {
     }
 }
 
-/// The values in the checkout's env files, with those of `--env-file` over them.
+/// The names and values in the checkout's env files, and then those of `--env-file`.
 fn offered(
     context: &Context,
     files: impl Iterator<Item = String>,
-) -> Outcome<BTreeMap<String, String>> {
-    let mut all = BTreeMap::new();
+) -> Outcome<Vec<(String, String)>> {
+    let mut all = Vec::new();
     let given = context.inputs().env_files.iter().map(|path| path.to_string_lossy().into_owned());
     for file in files.chain(given).filter(|file| context.base_dir().join(file).exists()) {
         let mut read = Variables::new([]);
         let names = read.read(&context.base_dir(), &file).map_err(std::io::Error::other);
         for name in names.map_err(cannot("read an env file"))? {
             if let Some(Ok(value)) = read.in_files(&name).map(|variable| &variable.value) {
-                all.insert(name, value.clone());
+                all.push((name, value.clone()));
             }
         }
     }
     Ok(all)
-}
-
-/// Takes the env files that the checkout lacks from the sections of an `env export`.
-fn restore_files(context: &Context, stored: &mut StoredVariables) -> std::io::Result<()> {
-    // tidy: reads the file of `env export`
-    let base = context.base_dir();
-    for export in &context.inputs().env_files {
-        let text = if_found(std::fs::read_to_string(base.join(export)))?.unwrap_or_default();
-        if !text.starts_with(executor_source::scan::EXPORT_HEADER) {
-            continue;
-        }
-        for (path, lines) in
-            text.split("\n# From ").skip(1).filter_map(|part| part.split_once('\n'))
-        {
-            if base.join(path).exists()
-                || stored.wiring.files().iter().all(|(used, _)| *used != path)
-            {
-                continue;
-            }
-            let section = tempfile::NamedTempFile::new()?;
-            std::fs::write(&section, lines)?;
-            let mut read = Variables::new([]);
-            let mut values = BTreeMap::new();
-            for name in read
-                .read(&base, &section.path().to_string_lossy())
-                .map_err(std::io::Error::other)?
-            {
-                let value = read.in_files(&name).and_then(|variable| variable.value.clone().ok());
-                values.insert(name, value);
-            }
-            stored.values.adopt(path, values);
-        }
-    }
-    Ok(())
 }
 
 /// Gives `command` the secrets and variables of `live`. Returns a description of each that it lacks.
@@ -125,14 +89,31 @@ fn gather(
     )?;
     let offered =
         offered(context, stored.wiring.files().into_iter().map(|(path, _)| path.to_owned()))?;
-    restore_files(context, &mut stored).map_err(cannot("read an export of variables"))?;
+    let values_of = |name: &str| -> Vec<&String> {
+        offered.iter().filter(|(known, _)| known == name).map(|(_, value)| value).collect()
+    };
+
     let mut lacking = BTreeSet::new();
-    for name in &live.origin().releases.values.newest().set_by_hand {
-        match offered.get(name) {
+    let releases = &live.origin().releases;
+    let newest = releases.values.newest();
+    for name in &newest.set_by_hand {
+        // An export has been imported by now, and wins over the other files.
+        if stored.values.by_hand.contains_key(name) {
+            continue;
+        }
+        match values_of(name).last() {
             Some(value) => stored.values.set(name, value),
             None => drop(lacking.insert(format!("{name} (missing)"))),
         }
     }
+    stored.values.overriding =
+        &newest.overriding & &stored.values.by_hand.keys().cloned().collect_tree();
+
+    // The checkout's files may have edits that the run has never taken.
+    if live.run_settings().env_on_server {
+        stored.values.correct_by(&releases.env_files());
+    }
+
     let fingerprints = server.greeting.lost_secrets.clone().unwrap_or_default();
     let mut needed = code::secrets(live.groups().map(|group| &*group.spec));
     needed.extend(code::run_secrets(live).chain(stored.of_driver.iter().cloned()));
@@ -149,13 +130,13 @@ fn gather(
         let is_current = |value: &str| !fingerprints.is_outdated(live.uuid, &secret, value);
         if own.value_of(&secret).is_some_and(is_current) {
             good.insert(secret);
-        } else if let Some(value) = offered.get(name).filter(|value| is_current(value)) {
+        } else if let Some(value) = values_of(name).into_iter().rfind(|value| is_current(value)) {
             stored.values.rotate(name, value);
             own.insert(secret.clone(), Ok(value.clone()));
             good.insert(secret);
         } else if needed.contains(&secret) {
-            let state =
-                if own.has(&secret) || offered.contains_key(name) { "outdated" } else { "missing" };
+            let is_missing = !own.has(&secret) && values_of(name).is_empty();
+            let state = if is_missing { "missing" } else { "outdated" };
             let shown = if name.is_empty() { secret.to_string() } else { name.to_owned() };
             lacking.insert(format!("{shown} ({state})"));
         }
@@ -174,7 +155,7 @@ pub(super) fn warn_of_outdated(server: &Server, sent: &SecretValues) -> Option<S
         sent.value_of(secret)
             .is_some_and(|value| fingerprints.is_outdated(live.uuid, secret, value))
     });
-    let names: BTreeSet<_> = outdated.map(ToString::to_string).collect_tree();
+    let names: BTreeSet<_> = outdated.map(written::named).collect_tree();
     let names = Vec::from_iter(names).join(", ");
     (!names.is_empty()).then(|| {
         format!("warning: the lost server had other values, so these may be outdated: {names}")

@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
 use driver_config::{Resolved, delivered::SecretValues, run_variables::StoredVariables};
-use executor_secret::variables::{CheckoutId, OwnedVariables};
+use executor_secret::{
+    variables::{CheckoutId, OwnedVariables, Seed},
+    written,
+};
 use reconciler_core::{
     desired::{ClusterShape, SecretRef},
     tree::CollectTree as _,
@@ -17,10 +20,15 @@ use crate::{
     front_end::Context,
     messages::KnownVariables,
     remote_command::RemoteCommand,
+    server::variables::overrides,
 };
 
 /// The run's variables for the checkout in `dir`.
-pub(super) fn owned(known: &KnownVariables, dir: &Path) -> Arc<OwnedVariables> {
+pub(super) fn owned(
+    known: &KnownVariables,
+    live: Option<&ClusterShape>,
+    dir: &Path,
+) -> Arc<OwnedVariables> {
     // After a loss, the env files are all that is known to be current.
     let mut run =
         if known.lost.is_some() { StoredVariables::default() } else { known.stored.clone() }.values;
@@ -34,7 +42,16 @@ pub(super) fn owned(known: &KnownVariables, dir: &Path) -> Arc<OwnedVariables> {
     let tracked = git(dir, &["ls-files", "-z", ":/"]).unwrap_or_default();
     let tracked = tracked.split('\0').map(str::to_owned).collect_tree();
     let checkout = Some(CheckoutId { id: format!("{} {folder:?}", person()), tracked });
-    Arc::new(OwnedVariables { run, checkout })
+
+    let files = known.stored.wiring.files().into_iter().map(|(path, _)| path.to_owned());
+    let seed = Seed {
+        // A checkout of an older branch may lack the key.
+        is_once: live.is_some_and(|live| live.run_settings().env_on_server),
+        is_done: known.is_seeded,
+        files: Some(files.collect_tree()),
+        required: BTreeSet::new(),
+    };
+    Arc::new(OwnedVariables { run, checkout, seed })
 }
 
 /// Adds the secrets of `file` to `command`. Returns the run's variables as they are once it is deployed.
@@ -46,7 +63,7 @@ pub(super) fn read(
 ) -> Outcome<StoredVariables> {
     let base = context.base_dir();
     // A run that moves here from this machine has none yet.
-    let owner = context.inputs().owned.clone().unwrap_or_else(|| owned(known, &base));
+    let owner = file.driver.owner.clone().unwrap_or_else(|| owned(known, None, &base));
     let shape = &file.loaded.shape;
     let of_driver = &file.driver.secrets - &code::run_secrets(shape).collect_tree();
     let mut next = StoredVariables {
@@ -54,6 +71,7 @@ pub(super) fn read(
         values: owner.run.clone(),
         wiring: file.driver.wiring.clone(),
         of_driver,
+        changes: if known.is_seeded { known.stored.changes.clone() } else { Vec::new() },
     };
     command.node_secrets = &code::all_secrets(shape) - &next.of_driver;
     command.secrets =
@@ -65,16 +83,15 @@ pub(super) fn read(
     {
         if base.join(&path).exists() {
             command.notes.push(format!(
-                "note: {path} differs from the run in {}; the run's state stays, and `levelhead env set` or `unset` changes it",
+                "note: {path} differs from the run in {}; the run keeps its values until `levelhead env set NAME` or `env unset NAME`",
                 Vec::from_iter(names).join(", ")
             ));
         }
     }
     command.notes.extend(warn_of_first_deploy(&owner, &known.stored, &next));
-    let from_shell =
-        context.inputs().variables.iter().filter(|(name, _)| file.variables.contains_key(*name));
+    command.notes.extend(overrides(&next, next.values.overriding.iter()));
+    next.values.environment.extend(owner.environment(context.inputs().variables.clone()));
     next.values.environment.retain(|name, _| file.variables.contains_key(name));
-    next.values.environment.extend(from_shell.map(|(name, value)| (name.clone(), value.clone())));
     next.wiring.keep_groups_of(&known.stored.wiring, |name| {
         context.applied().is_some_and(|live| may_return(live, name))
     });
@@ -91,18 +108,23 @@ fn warn_of_first_deploy(
     old: &StoredVariables,
     new: &StoredVariables,
 ) -> Option<String> {
+    if !owner.seed.is_done || owner.seed.is_once {
+        return None;
+    }
+
     let before = old.list();
-    let mut replaced = new.list();
-    replaced.retain(|row| {
-        row.file.as_ref().is_some_and(|path| !owner.has_deployed(path))
-            && before
-                .iter()
-                .any(|old| old.name == row.name && old.file == row.file && old.value != row.value)
+    let files = old.wiring.files();
+    let mut changed = new.list();
+    changed.retain(|row| {
+        let Some(path) = &row.file else { return false };
+        files.iter().any(|(known, _)| known == path)
+            && !owner.has_deployed(path)
+            && !before.iter().any(|old| old.name == row.name && old.value == row.value)
     });
-    let path = replaced.first()?.file.as_ref()?;
-    let names: Vec<_> = replaced.iter().map(|row| row.name.as_str()).collect();
+    let path = changed.first()?.file.as_ref()?;
+    let names: Vec<_> = changed.iter().map(|row| row.name.as_str()).collect();
     Some(format!(
-        "warning: this checkout has never deployed, and replaces the run's {}; if {path} is for development, move it away first",
+        "warning: this checkout has never deployed, and changes the run's {}; if {path} is for development, set `env = \"server\"` in [deploy]",
         names.join(", ")
     ))
 }
@@ -119,7 +141,10 @@ pub(super) fn require_new_secrets(context: &Context, read: &SecretValues) -> Out
         - &live.map(code::all_secrets).unwrap_or_default();
     let missing = new.iter().filter(|secret| !read.has(secret));
     let details: Vec<_> = missing
-        .map(|secret| format!("{secret}: {}", read.problem_of(secret).unwrap_or("it is not set")))
+        .map(|secret| {
+            let why = read.problem_of(secret).unwrap_or("it is not set");
+            format!("{}: {why}", written::named(secret))
+        })
         .collect();
     if details.is_empty() {
         return Ok(());
@@ -143,10 +168,7 @@ fn read_secrets(
         if let Some(value) = secrets.value_of(&secret)
             && !owner.deploy_secret(&secret.to_string(), value, &mut next.values)
         {
-            secrets.insert(
-                secret,
-                Err("this checkout has a value that the run has replaced".to_owned()),
-            );
+            secrets.insert(secret, Err("the run has another value than this checkout".to_owned()));
         }
     }
     secrets.update(&of_run);

@@ -17,4 +17,4 @@ pub(crate) mod variables;
 pub use home::discard_ended_commands;
 pub use running_command::RunningCommand;
 pub use serve::serve;
-pub use variables::{Assignment, VariablesChange};
+pub use variables::{Assignment, VariablesChange, VariablesRequest};

@@ -18,7 +18,7 @@ use super::{
     builds,
     home::{Home, is_locked},
     project, secrets,
-    variables::{self, Assignment, EXPORTED, OUTDATED, VariablesChange},
+    variables::{self, EXPORTED, OUTDATED, VariablesChange, VariablesRequest},
 };
 use crate::{
     error::{MoveError, Outcome, ServerError, cannot},
@@ -78,6 +78,16 @@ impl RunningCommand {
         variables::list(&self.home)
     }
 
+    /// For each value of `env set`, the groups that have one of their own instead.
+    pub fn shadowed_variables(&self) -> Outcome<BTreeMap<String, Vec<String>>> {
+        variables::shadowed(&self.home)
+    }
+
+    /// Warnings about the stored values that nodes do not get.
+    pub fn unused_variables(&self) -> Outcome<Vec<String>> {
+        variables::warn_of_unused(&self.home)
+    }
+
     /// The variables of `env set` that are in no env file, and that nobody has exported.
     pub fn unexported_variables(&self) -> Outcome<Vec<String>> {
         variables::unexported(&self.home)
@@ -91,12 +101,9 @@ impl RunningCommand {
         variables::warn_of_unfinished(&self.home)
     }
 
-    pub fn prepare_variables(
-        &self,
-        assignments: &BTreeMap<String, Assignment>,
-    ) -> Outcome<VariablesChange> {
+    pub fn prepare_variables(&self, request: &VariablesRequest) -> Outcome<VariablesChange> {
         journal::remove(&self.dir.join(OUTDATED))?;
-        variables::prepare(&self.home, assignments)
+        variables::prepare(&self.home, request)
     }
 
     /// True if the run's variables have changed since `sets` were made. The checkout then starts again.

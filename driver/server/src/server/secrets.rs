@@ -6,6 +6,7 @@
 use std::{collections::BTreeSet, fs::File, io::Read};
 
 use driver_config::delivered::{SALT, SecretValues, set_path};
+use executor_secret::written::named;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, SecretRef},
     release::Values,
@@ -147,13 +148,7 @@ fn notes(
 ) -> Vec<String> {
     let sent = &remote_command.secrets;
     let mut notes = Vec::new();
-    // The file and the nodes have different references to one variable.
-    let read = sent.references().filter(|secret| sent.has(secret));
-    let names = read.map(|secret| match variables::name_of(secret) {
-        "" => secret.to_string(),
-        name => name.to_owned(),
-    });
-    let count = names.collect_tree::<BTreeSet<_>>().len();
+    let count = names(sent.references().filter(|secret| sent.has(secret))).len();
     if count > 0 && sent.differing(kept).next().is_some() {
         notes.push(format!(
             "note: {count} secret(s) are read on this machine, and kept on the server in a file of \
@@ -165,7 +160,9 @@ fn notes(
         sent.differing(kept).partition(|secret| kept.has(secret));
     let unread = sent.references().filter(|secret| !sent.has(secret) && kept.has(secret));
     let unread: Vec<_> = unread
-        .map(|secret| format!("{secret} ({})", sent.problem_of(secret).unwrap_or_default()))
+        .map(|secret| {
+            format!("{} ({})", named(secret), sent.problem_of(secret).unwrap_or_default())
+        })
         .collect();
     if !unread.is_empty() {
         notes.push(format!(
@@ -173,22 +170,25 @@ fn notes(
             unread.join(", ")
         ));
     }
-    for (heading, secrets) in [
-        ("note: new secrets", &new),
-        ("note: these secrets get other values, which nodes take at their next start", &changed),
-    ] {
+    for (heading, secrets) in
+        [("note: new secrets", &new), ("note: these secrets get other values", &changed)]
+    {
         if !secrets.is_empty() {
-            let names: Vec<_> = secrets.iter().map(ToString::to_string).collect();
-            notes.push(format!("{heading}: {}", names.join(", ")));
+            notes.push(format!("{heading}: {}", names(secrets.iter().copied()).join(", ")));
         }
     }
 
     let groups = unchanged_services_using(home, remote_command, &changed).join(" ");
     if !groups.is_empty() {
         let command = front_end.command(&format!("restart --rolling {groups}"));
-        notes.push(format!("note: for nodes that keep running, then run: {command}"));
+        notes.push(format!("note: to give them to the nodes that keep running, run: {command}"));
     }
     notes
+}
+
+/// Each secret once, although the file and the nodes have different references to one variable.
+pub(super) fn names<'a>(secrets: impl Iterator<Item = &'a SecretRef>) -> Vec<String> {
+    Vec::from_iter(secrets.map(named).collect_tree::<BTreeSet<_>>())
 }
 
 /// The services whose nodes keep running with the old values of `secrets`.

@@ -10,14 +10,14 @@ use std::{
 
 use driver_config::{
     delivered::{self, OFFERED, SecretValues, VARIABLES},
-    run_variables::{Listed, StoredVariables},
+    run_variables::{Change, Listed, StoredVariables, name_of},
 };
-use executor_secret::variables::{EnvReference, line_of};
+use executor_secret::variables::{export_text, line_of};
 use executor_util::atomic_file::write_private;
 use reconciler_core::{
-    desired::{ClusterShape, SecretRef},
+    desired::ClusterShape,
     id::RevisionDigest,
-    release::{Values, VariablesEdit},
+    release::{KEPT, Values, VariablesEdit},
     tree::CollectTree as _,
 };
 
@@ -43,8 +43,15 @@ pub enum Assignment {
     Unset,
 }
 
+/// The subject of `env set` and `env unset`, or of `rollback --env`.
+pub enum VariablesRequest {
+    Assign(BTreeMap<String, Assignment>),
+    Undo,
+}
+
 /// A change of `env set` or `env unset`, ready to be planned.
 pub struct VariablesChange {
+    pub names: BTreeSet<String>,
     pub edit: VariablesEdit,
     pub sets: NewSets,
     pub notes: Vec<String>,
@@ -68,6 +75,9 @@ pub(super) fn load(home: &Home, live: Option<&ClusterShape>) -> Outcome<KnownVar
     let is_lost = id.is_some()
         && named.is_none()
         && (has_standbys(home)? || (settled.is_none() && !set_by_hand.is_empty()));
+    let has_succeeded = named.is_some() && releases.values.current.variables.is_some();
+    let is_seeded = !is_lost && (settled.is_some() || has_succeeded);
+
     // A restored journal may name an older version.
     let stored = match settled.into_iter().chain(named).max_by_key(|stored| stored.version) {
         Some(stored) => stored,
@@ -75,7 +85,7 @@ pub(super) fn load(home: &Home, live: Option<&ClusterShape>) -> Outcome<KnownVar
         None => StoredVariables::adopted(&releases.env_files(), &secrets::current(home)?),
     };
     let offered = read(&project.join(OFFERED))?.map(|offered| offered.values);
-    Ok(KnownVariables { id, stored, offered, lost: is_lost.then_some(set_by_hand) })
+    Ok(KnownVariables { id, stored, is_seeded, offered, lost: is_lost.then_some(set_by_hand) })
 }
 
 /// The variables of the last success, while a release is trying others.
@@ -158,12 +168,69 @@ pub(super) fn stage(
     sets: &mut NewSets,
 ) -> Outcome {
     values.variables = Some(sets.add(&stored.to_bytes(), &secrets::salt(home)?));
-    values.set_by_hand = stored.values.only_by_hand().into_keys().map(str::to_owned).collect_tree();
+    values.set_by_hand = stored.only_by_hand().into_keys().map(str::to_owned).collect_tree();
+    values.overriding.clone_from(&stored.values.overriding);
     Ok(())
 }
 
 pub(super) fn list(home: &Home) -> Outcome<Vec<Listed>> {
     Ok(deployed(home)?.stored.list())
+}
+
+/// For each value of `env set`, the groups that have one of their own instead.
+pub(super) fn shadowed(home: &Home) -> Outcome<BTreeMap<String, Vec<String>>> {
+    let Some(live) = live_shape(home.state().dir()) else { return Ok(BTreeMap::new()) };
+    Ok(shadowed_in(&load(home, Some(&live))?.stored, &live))
+}
+
+fn shadowed_in(stored: &StoredVariables, live: &ClusterShape) -> BTreeMap<String, Vec<String>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for name in stored.values.by_hand.keys() {
+        for group in
+            live.groups().filter(|group| stored.wiring.shadows(group, name, &stored.values))
+        {
+            all.entry(name.clone()).or_default().push(group.group.to_string());
+        }
+    }
+    all
+}
+
+/// Warns of the stored values that nodes do not get.
+pub(super) fn warn_of_unused(home: &Home) -> Outcome<Vec<String>> {
+    let mut lines = Vec::new();
+    for (name, groups) in shadowed(home)? {
+        lines.push(format!(
+            "warning: the value of `env set` for {name} has no effect in {}, where the cluster file shadows it; set it again to override `boot.env`, or run `levelhead env unset {name}`",
+            groups.join(", ")
+        ));
+    }
+
+    let Some(live) = live_shape(home.state().dir()) else { return Ok(lines) };
+    for group in live.groups() {
+        if let Some(untried) = live.origin().releases.values.untried.get(&group.revision) {
+            let name = &group.group;
+            lines.push(format!(
+                "warning: {name} keeps the old value of {} until `levelhead restart --rolling {name}`",
+                secrets::names(untried.keys()).join(", ")
+            ));
+        }
+    }
+    Ok(lines)
+}
+
+/// Names the groups in which the variables `names` replace a value of the cluster file.
+pub(crate) fn overrides<'a>(
+    stored: &StoredVariables,
+    names: impl Iterator<Item = &'a String>,
+) -> Vec<String> {
+    let mut notes = Vec::new();
+    for name in names {
+        let groups = stored.wiring.overridden_in(name, &stored.values).join(", ");
+        if !groups.is_empty() {
+            notes.push(format!("note: `env set` overrides boot.env.{name} in {groups}"));
+        }
+    }
+    notes
 }
 
 fn deployed(home: &Home) -> Outcome<KnownVariables> {
@@ -183,25 +250,21 @@ pub(super) fn export(home: &Home) -> Outcome<(String, Vec<RevisionDigest>)> {
     rows.sort_by_key(|row| {
         files.iter().position(|(path, _)| row.file.as_deref() == Some(path)).unwrap_or(usize::MAX)
     });
-    let mut lines = vec![executor_source::scan::EXPORT_HEADER.to_owned()];
-    for section in rows.chunk_by(|one, other| one.file == other.file) {
-        let source = section[0].file.as_deref().unwrap_or("levelhead env set");
-        lines.push(format!("# From {}\n", source.escape_debug()));
-        lines.extend(section.iter().map(|row| line_of(&row.name, &row.value) + "\n"));
-    }
+    let header = executor_source::scan::EXPORT_HEADER.to_owned();
+    let mut lines = vec![header, export_text(&rows, &stored.values)];
     let proven = proven(home, live_shape(home.state().dir()).as_deref())?;
     for row in proven.iter().flat_map(StoredVariables::list).filter(|row| !rows.contains(row)) {
         lines.push("# Before a release that has not finished:\n".to_owned());
         lines.extend(line_of(&row.name, &row.value).lines().map(|line| format!("# {line}\n")));
     }
-    Ok((lines.concat(), stored.values.only_by_hand().into_values().collect()))
+    Ok((lines.concat(), stored.only_by_hand().into_values().collect()))
 }
 
 /// The variables of `env set` that are in no env file, and that nobody has exported.
 pub(super) fn unexported(home: &Home) -> Outcome<Vec<String>> {
     let exported: Vec<RevisionDigest> = read_json(&home.dir.join(EXPORTED))?.unwrap_or_default();
-    let values = require(home)?.stored.values;
-    let left = values.only_by_hand().into_iter().filter(|(_, digest)| !exported.contains(digest));
+    let stored = require(home)?.stored;
+    let left = stored.only_by_hand().into_iter().filter(|(_, digest)| !exported.contains(digest));
     Ok(left.map(|(name, _)| name.to_owned()).collect())
 }
 
@@ -228,19 +291,19 @@ pub(super) fn note_exported(home: &Home, dir: &Path) -> Outcome {
     digests.map_or(Ok(()), |digests| write_json(&home.dir.join(EXPORTED), &digests))
 }
 
-pub(super) fn prepare(
-    home: &Home,
+/// Applies `assignments` to `next`, and remembers how to undo that. Returns notes about them.
+fn assign(
+    known: &KnownVariables,
+    live: &ClusterShape,
     assignments: &BTreeMap<String, Assignment>,
-) -> Outcome<VariablesChange> {
-    let KnownVariables { id, stored, offered, .. } = deployed(home)?;
-    let live = live_shape(home.state().dir()).ok_or(VariablesError::NotDeployed)?;
-    let mut next = StoredVariables { version: stored.version + 1, ..stored.clone() };
-    let mut notes = Vec::from_iter(warn_of_unfinished(home)?);
-    let rows = stored.list();
-    let references = &code::all_secrets(&live) | &stored.of_driver;
+    next: &mut StoredVariables,
+) -> Vec<String> {
+    let mut notes = Vec::new();
+    let rows = known.stored.list();
+    let references = &code::all_secrets(live) | &next.of_driver;
     for (name, assignment) in assignments {
         let (Assignment::Value(value) | Assignment::Secret(value)) = assignment else {
-            if !next.values.unset(name, offered.as_ref()) {
+            if !next.values.unset(name, known.offered.as_ref()) {
                 notes.push(format!("note: the run has no variable {name}"));
             }
             continue;
@@ -255,49 +318,76 @@ pub(super) fn prepare(
         if was_secret || matches!(assignment, Assignment::Secret(_)) {
             next.values.secret_names.insert(name.clone());
         }
+        next.values.overriding.insert(name.clone());
     }
-    let named: BTreeSet<String> = assignments.keys().cloned().collect_tree();
-    let rewiring = stored.rewire(&next, &named, &live).map_err(VariablesError::Unfit)?;
+
+    // A repeated command must not become the change that `rollback --env` undoes.
+    if next.values != known.stored.values {
+        let names = assignments.keys().cloned().collect_tree();
+        next.changes.push(Change { before: known.stored.values.part(&names), names });
+        next.changes.drain(..next.changes.len().saturating_sub(KEPT));
+    }
+    notes
+}
+
+pub(super) fn prepare(home: &Home, request: &VariablesRequest) -> Outcome<VariablesChange> {
+    let known = deployed(home)?;
+    let live = live_shape(home.state().dir()).ok_or(VariablesError::NotDeployed)?;
+    let mut next = StoredVariables { version: known.stored.version + 1, ..known.stored.clone() };
+    let mut notes = Vec::from_iter(warn_of_unfinished(home)?);
+    let named: BTreeSet<String> = match request {
+        VariablesRequest::Assign(assignments) => {
+            notes.extend(assign(&known, &live, assignments, &mut next));
+            assignments.keys().cloned().collect_tree()
+        }
+        VariablesRequest::Undo => {
+            let Change { names, before } =
+                next.changes.pop().ok_or(VariablesError::NothingToUndo)?;
+            next.values.restore(&names, &before);
+            names
+        }
+    };
+
+    next.wiring.keep_literals(&live, &next.values);
+    notes.extend(overrides(&next, named.iter()));
+    for (name, groups) in shadowed_in(&next, &live).iter().filter(|(name, _)| named.contains(*name))
+    {
+        notes.push(format!("warning: the cluster file shadows {name} in {}", groups.join(", ")));
+    }
+
+    let rewiring = known.stored.rewire(&next, &named, &live).map_err(VariablesError::Unfit)?;
     let mut edit = VariablesEdit { groups: rewiring.groups, ..VariablesEdit::default() };
-    let read = read_secrets(home, &next, assignments, &edit.applied_to(&live))?;
+    let read = read_secrets(home, &next, &named, &edit.applied_to(&live))?;
     let mut later = rewiring.later;
-    let of_driver = read
-        .differing(&home.secrets())
-        .filter(|secret| next.of_driver.contains(secret))
-        .map(ToString::to_string)
-        .collect::<Vec<_>>();
-    later.extend(of_driver);
+    let kept = home.secrets();
+    later.extend(secrets::names(
+        read.differing(&kept).filter(|secret| next.of_driver.contains(secret)),
+    ));
     if !later.is_empty() {
         notes.push(format!(
             "warning: these keep their old values until the next `up`: {}",
             Vec::from_iter(later).join(", ")
         ));
     }
-    let mut sets = NewSets { based_on: id, ..NewSets::default() };
+    let mut sets = NewSets { based_on: known.id, ..NewSets::default() };
     let values = &mut edit.note.values;
     secrets::stage_set(home, &read, |secret| !next.of_driver.contains(secret), values, &mut sets)?;
-    if !live.origin().releases.values.fallbacks.is_empty() {
+    let in_use = &live.origin().releases.values;
+    if !in_use.untried.is_empty() || !in_use.fallbacks.is_empty() {
         // Some nodes have not been restarted since `up` brought this value.
         values
             .rotated
             .extend(read.references().filter(|secret| named.contains(name_of(secret))).cloned());
     }
     stage(home, &next, values, &mut sets)?;
-    Ok(VariablesChange { edit, sets, notes })
-}
-
-pub(crate) fn name_of(secret: &SecretRef) -> &str {
-    match secret {
-        SecretRef::Env(text) => EnvReference::name_of(text),
-        SecretRef::File(_) => "",
-    }
+    Ok(VariablesChange { names: named, edit, sets, notes })
 }
 
 /// Reads the secrets of `target` from `next`. Fails if the change takes away one that is in use.
 fn read_secrets(
     home: &Home,
     next: &StoredVariables,
-    assignments: &BTreeMap<String, Assignment>,
+    named: &BTreeSet<String>,
     target: &ClusterShape,
 ) -> Outcome<SecretValues> {
     let all = &code::all_secrets(target) | &next.of_driver;
@@ -308,7 +398,7 @@ fn read_secrets(
     let mut in_use = code::secrets(running.map(|group| &*group.spec));
     in_use.extend(code::run_secrets(target).chain(next.of_driver.iter().cloned()));
     if let Some(secret) =
-        in_use.iter().find(|secret| assignments.contains_key(name_of(secret)) && !read.has(secret))
+        in_use.iter().find(|secret| named.contains(name_of(secret)) && !read.has(secret))
     {
         let why = read.problem_of(secret).unwrap_or("it is not set").to_owned();
         return Err(VariablesError::InUse { name: name_of(secret).to_owned(), why }.into());

@@ -488,7 +488,10 @@ fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
         if old.is_none_or(|old| old.revision != group.revision) {
             sim.truth.revised_at.insert(name.clone(), written.commit.at);
             sim.truth.declared_at.insert((name.clone(), group.revision), written.commit.at);
-            let by_driver = shape.failed_updates().any(|(failed, _)| failed == name);
+            let by_driver = shape.failed_updates().any(|(failed, _)| failed == name)
+                || shape.origin().releases.last_of(name).is_some_and(|(release, _)| {
+                    release.kind == reconciler_core::release::Kind::AutomaticRollback
+                });
             if by_driver || is_rollback(sim, written) {
                 sim.truth.rolled_back.insert(name.clone());
             } else {

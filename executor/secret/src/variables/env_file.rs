@@ -141,7 +141,7 @@ pub(super) fn read(
     parse(&if is_tolerant { without_malformed_lines(&text) } else { text })
 }
 
-fn text_of(path: &Path) -> Result<String, EnvFileError> {
+pub(super) fn text_of(path: &Path) -> Result<String, EnvFileError> {
     // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty()).map_err(io::Error::from)?);
@@ -189,7 +189,7 @@ fn parse_raw(text: &str) -> Vec<Entry> {
     lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(entry).collect()
 }
 
-fn parse(text: &str) -> Result<Vec<Entry>, EnvFileError> {
+pub(super) fn parse(text: &str) -> Result<Vec<Entry>, EnvFileError> {
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
     let (mut rest, mut entries) = (text.trim_start(), Vec::new());
     while !rest.is_empty() {

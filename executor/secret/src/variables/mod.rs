@@ -4,6 +4,7 @@
 
 mod env_file;
 mod expand;
+mod export;
 mod owned;
 mod reference;
 mod set;
@@ -11,6 +12,8 @@ mod set;
 pub use env_file::{EnvFileError, EnvFormat, changed_on_reading, line_of};
 pub use expand::{ExpandError, Piece, expand};
 #[doc(hidden)]
-pub use owned::{CheckoutId, OwnedVariables, RunVariables};
+pub use export::{Listed, export_text};
+#[doc(hidden)]
+pub use owned::{CheckoutId, OwnedVariables, RunVariables, Seed};
 pub use reference::EnvReference;
 pub use set::{Variable, Variables, names_in};

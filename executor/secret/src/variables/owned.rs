@@ -1,18 +1,26 @@
 //! The variables that a run on a server owns, and how a checkout's env files are merged into them.
 //!
-//! These types hold secrets, so they have no `Debug`.
+//! These types hold secrets, so none shows its content in `Debug`.
 #![allow(missing_docs, reason = "internal")]
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
+    fmt, io,
     path::Path,
 };
 
-use reconciler_model::{id::RevisionDigest, release::Offer, tree::CollectTree as _};
+use reconciler_model::{
+    id::RevisionDigest,
+    redact::MARK,
+    release::{KeptVariable, Offer},
+    tree::CollectTree as _,
+};
 use serde::{Deserialize, Serialize};
 
-use super::env_file::{self, Entry, EnvFileError, EnvFormat};
+use super::{
+    env_file::{self, Entry, EnvFileError, EnvFormat},
+    set::names_in,
+};
 
 /// The most replaced values and checkouts that are remembered. The oldest are forgotten first.
 const REPLACED_MAX: usize = 4_096;
@@ -26,11 +34,15 @@ type Digests = BTreeMap<String, RevisionDigest>;
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RunVariables {
-    files: BTreeMap<String, Vec<Entry>>,
+    pub(super) files: BTreeMap<String, Vec<Entry>>,
     /// The files that are read in the raw format, where the same text has other values.
-    raw_files: BTreeMap<String, Vec<Entry>>,
+    pub(super) raw_files: BTreeMap<String, Vec<Entry>>,
     /// The values of `env set`. They win over all others.
     pub by_hand: BTreeMap<String, String>,
+    /// Those of them that also win over `boot.env`. Release 0.1.4 stored values that did not, and an
+    /// upgrade must not put them into effect.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub overriding: BTreeSet<String>,
     /// For each secret that `env set` has replaced, the env files that had it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     rotated: BTreeMap<String, BTreeSet<String>>,
@@ -68,6 +80,16 @@ fn digest(name: &str, value: &str) -> Option<RevisionDigest> {
     digests(&[Entry::literal(name, value)]).remove(name)
 }
 
+/// The variables that the value of `entry` is made from. A bare name takes that of the shell.
+fn uses(entry: &Entry) -> impl Iterator<Item = &str> {
+    let bare = entry.template.is_none().then_some(entry.name.as_str());
+    entry.template.iter().flat_map(|template| names_in(template)).chain(bare)
+}
+
+fn pair<T: Clone>(map: &BTreeMap<String, T>, name: &str) -> Option<(String, T)> {
+    Some((name.to_owned(), map.get(name)?.clone()))
+}
+
 impl RunVariables {
     pub fn set(&mut self, name: &str, value: &str) {
         let old = self.by_hand.insert(name.to_owned(), value.to_owned());
@@ -96,6 +118,7 @@ impl RunVariables {
     pub fn unset(&mut self, name: &str, failed: Option<&Self>) -> bool {
         self.rotated.remove(name);
         self.secret_names.remove(name);
+        self.overriding.remove(name);
         let values = [self.by_hand.remove(name), self.environment.remove(name)];
         let mut removed: Vec<_> =
             values.iter().flatten().filter_map(|old| digest(name, old)).collect();
@@ -103,9 +126,7 @@ impl RunVariables {
             removed.extend(digests(entries).get(name));
             entries.retain(|entry| entry.name != name);
         }
-        let offered = failed
-            .into_iter()
-            .flat_map(|failed| failed.files.values().chain(failed.raw_files.values()));
+        let offered = failed.into_iter().flat_map(Self::all_files);
         let offered = offered.filter_map(|entries| digests(entries).remove(name));
         removed.extend(offered.filter(|digest| !self.replaced.contains(digest)));
         let was_set = !removed.is_empty();
@@ -113,16 +134,85 @@ impl RunVariables {
         was_set
     }
 
-    /// A digest of each value of `env set` that no env file has.
-    pub fn only_by_hand(&self) -> BTreeMap<&str, RevisionDigest> {
-        let files = self.files.values().chain(self.raw_files.values());
+    /// A digest of each value of `env set` that no env file has, or that one cannot stand in for.
+    pub fn only_by_hand(&self, overrides: impl Fn(&str) -> bool) -> BTreeMap<&str, RevisionDigest> {
         let in_files: BTreeSet<_> =
-            files.flat_map(|entries| digests(entries).into_values()).collect_tree();
+            self.all_files().flat_map(|entries| digests(entries).into_values()).collect_tree();
         let all = self
             .by_hand
             .iter()
             .filter_map(|(name, value)| Some((name.as_str(), digest(name, value)?)));
-        all.filter(|(_, digest)| !in_files.contains(digest)).collect_tree()
+        all.filter(|(name, digest)| overrides(name) || !in_files.contains(digest)).collect_tree()
+    }
+
+    /// All that is known of the variables `names`, for [`Self::restore`].
+    #[must_use]
+    pub fn part(&self, names: &BTreeSet<String>) -> Self {
+        let mut part = Self::default();
+        part.restore(names, self);
+        part
+    }
+
+    /// Gives the variables `names` the state that they have in `earlier`. A line that an env file has
+    /// now stays, because `env` only ever removes those.
+    pub fn restore(&mut self, names: &BTreeSet<String>, earlier: &Self) {
+        for name in names {
+            self.by_hand.remove(name);
+            self.rotated.remove(name);
+            self.overriding.remove(name);
+            self.secret_names.remove(name);
+
+            self.by_hand.extend(pair(&earlier.by_hand, name));
+            self.rotated.extend(pair(&earlier.rotated, name));
+            self.environment.extend(pair(&earlier.environment, name));
+            self.overriding.extend(earlier.overriding.get(name).cloned());
+            self.secret_names.extend(earlier.secret_names.get(name).cloned());
+        }
+
+        for (own, theirs) in
+            [(&mut self.files, &earlier.files), (&mut self.raw_files, &earlier.raw_files)]
+        {
+            for (path, entries) in theirs {
+                let own = own.entry(path.clone()).or_default();
+                let present = digests(own);
+                let removed = entries.iter().filter(|entry| {
+                    names.contains(&entry.name) && !present.contains_key(&entry.name)
+                });
+
+                // A line must follow those that it uses, and come before those that use it.
+                let (plain, derived): (Vec<_>, Vec<_>) =
+                    removed.cloned().partition(|entry| uses(entry).next().is_none());
+                own.splice(0..0, plain);
+                own.extend(derived);
+            }
+        }
+    }
+
+    /// Drops the lines that the journal's record of the env files lacks, and takes its plain values.
+    pub fn correct_by(&mut self, kept: &BTreeMap<String, BTreeMap<String, KeptVariable>>) {
+        for (path, entries) in self.files.iter_mut().chain(&mut self.raw_files) {
+            entries.retain_mut(|entry| {
+                let Some(kept) = kept.get(path).and_then(|file| file.get(&entry.name)) else {
+                    return self.by_hand.contains_key(&entry.name) && kept.contains_key(path);
+                };
+                if let Some(value) = &kept.value
+                    && value != MARK
+                    && kept.uses.is_empty()
+                {
+                    *entry = Entry::literal(&entry.name, value);
+                }
+                true
+            });
+        }
+    }
+
+    fn all_files(&self) -> impl Iterator<Item = &Vec<Entry>> {
+        self.files.values().chain(self.raw_files.values())
+    }
+
+    /// A line for `name` in any env file.
+    fn entry(&self, name: &str) -> Option<&Entry> {
+        self.all_files().flatten().filter(|entry| entry.name == name).last()
     }
 
     /// Adds a file of a run that an earlier version has deployed. A value is `None` if that did not keep it.
@@ -158,6 +248,11 @@ impl RunVariables {
         for (name, value) in &failed.environment {
             self.environment.entry(name.clone()).or_insert_with(|| value.clone());
         }
+    }
+
+    /// True if an env file gives `name` exactly this value.
+    pub fn has_value(&self, name: &str, value: &str) -> bool {
+        self.entry(name) == Some(&Entry::literal(name, value))
     }
 
     pub fn has_file(&self, path: &str) -> bool {
@@ -198,6 +293,34 @@ pub struct OwnedVariables {
     pub run: RunVariables,
     /// `None` on the server, which reads no env file.
     pub checkout: Option<CheckoutId>,
+    pub seed: Seed,
+}
+
+impl fmt::Debug for OwnedVariables {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OwnedVariables").finish_non_exhaustive()
+    }
+}
+
+/// Decides what a checkout may still add to a run whose env files only seed it.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Seed {
+    /// True for `deploy.env = "server"`.
+    pub is_once: bool,
+    /// True once a deploy has succeeded. Until then, its env files may need a correction.
+    pub is_done: bool,
+    /// The env files that the deployed cluster file names, also those that did not exist. `None` if
+    /// the values have just come from an export, beside which no file counts.
+    pub files: Option<BTreeSet<String>>,
+    /// The variables that the cluster file cannot do without.
+    pub required: BTreeSet<String>,
+}
+
+impl Seed {
+    /// True if the checkout's env files no longer change the run.
+    pub const fn is_over(&self) -> bool {
+        self.is_once && self.is_done
+    }
 }
 
 /// An env file with the run's values.
@@ -219,7 +342,16 @@ impl OwnedVariables {
             None => Err(io::Error::from(io::ErrorKind::NotFound).into()),
         };
         let Some(own) = self.run.file(path, format) else {
-            return local.map(|entries| Merged { of_checkout: Some(entries.clone()), entries });
+            let local = local?;
+
+            // A file that the cluster file names for the first time has yet to seed the run.
+            let is_new = self.seed.files.as_ref().is_some_and(|files| !files.contains(path));
+            let entries = if self.seed.is_over() && !is_new {
+                self.with_required(&[], &local)
+            } else {
+                local.clone()
+            };
+            return Ok(Merged { entries, of_checkout: Some(local) });
         };
         let local = match local {
             Err(EnvFileError::Io(error)) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -228,7 +360,61 @@ impl OwnedVariables {
         if local.is_empty() {
             return Ok(Merged { entries: own.clone(), of_checkout: None });
         }
-        Ok(Merged { entries: self.merged(path, own, &local), of_checkout: Some(local) })
+        let entries = if self.seed.is_over() {
+            self.with_required(own, &local)
+        } else {
+            self.merged(path, own, &local)
+        };
+        Ok(Merged { entries, of_checkout: Some(local) })
+    }
+
+    /// The run's `own` lines, and the `local` ones for variables that it needs and lacks.
+    fn with_required(&self, own: &[Entry], local: &[Entry]) -> Vec<Entry> {
+        let mut needed: BTreeSet<_> = self.seed.required.iter().map(String::as_str).collect_tree();
+        let mut added = Vec::new();
+        for entry in local.iter().rev() {
+            let name = entry.name.as_str();
+            let is_lacking = !self.run.by_hand.contains_key(name) && self.run.entry(name).is_none();
+            if is_lacking && needed.contains(name) {
+                needed.extend(uses(entry));
+                added.push(entry);
+            }
+        }
+        own.iter().chain(added.into_iter().rev()).cloned().collect()
+    }
+
+    /// Keeps a file that is new in `--env-file` from changing a seeded run. It gets the run's values
+    /// for its names, since it may replace the file that had those.
+    pub fn disregard(&mut self, base_dir: &Path, path: &str) {
+        if self.seed.is_over()
+            && !self.run.has_file(path)
+            // Whoever reads the file reports its problems.
+            && let Ok(local) = env_file::read(&base_dir.join(path), EnvFormat::Strict, false)
+        {
+            let entries = local.iter().filter_map(|entry| self.run.entry(&entry.name)).cloned();
+            self.run.files.insert(path.to_owned(), entries.collect());
+        }
+    }
+
+    /// The variables of `shell` that count. It cannot override a line of a seeded run, and one that
+    /// overrode it during the seed goes on doing so.
+    pub fn environment(&self, mut shell: BTreeMap<String, String>) -> BTreeMap<String, String> {
+        if !self.seed.is_over() {
+            return shell;
+        }
+
+        for entry in self.run.all_files().flatten() {
+            if uses(entry).all(|used| used != entry.name) {
+                shell.remove(&entry.name);
+                shell.extend(pair(&self.run.environment, &entry.name));
+            }
+        }
+        shell
+    }
+
+    /// True if a seeded run has taken the secret `reference` from a shell.
+    pub(super) fn was_seeded_by_shell(&self, reference: &str) -> bool {
+        self.seed.is_over() && self.run.secrets.contains_key(reference)
     }
 
     /// True if the checkout has sent the env file at `path` before.
@@ -318,11 +504,13 @@ impl OwnedVariables {
             );
             let local = digests(of_checkout.as_deref().unwrap_or_default());
             for name in merged.keys().chain(local.keys()) {
-                let used = self
-                    .run
-                    .by_hand
-                    .get(name)
-                    .map_or(merged.get(name).copied(), |value| digest(name, value));
+                let elsewhere =
+                    || digests(std::slice::from_ref(self.run.entry(name)?)).remove(name);
+                let used = match self.run.by_hand.get(name) {
+                    Some(value) => digest(name, value),
+                    None if self.seed.is_over() => merged.get(name).copied().or_else(elsewhere),
+                    None => merged.get(name).copied(),
+                };
                 if used != local.get(name).copied() {
                     ignored.entry(path.to_owned()).or_default().insert(name.clone());
                 }
@@ -348,6 +536,12 @@ impl OwnedVariables {
         let (Some(checkout), Some(offered)) = (&self.checkout, digest(reference, value)) else {
             return true;
         };
+
+        // `env` cannot change the content of a `file:`, so that still follows the checkouts.
+        if reference.starts_with("env:") && self.was_seeded_by_shell(reference) {
+            return self.run.secrets.get(reference) == Some(&offered);
+        }
+
         next.record_of(checkout).secrets.insert(reference.to_owned(), offered);
         let last = self.deployed(None).map(|deployed| &deployed.secrets);
         let is_taken = self.offer(reference, &self.run.secrets, Some(offered), last).is_taken();
@@ -368,11 +562,67 @@ mod tests {
 
     /// Deploys `text` as the env file of `checkout`, and returns the values that the nodes get.
     fn deploy(run: &mut RunVariables, checkout: &str, text: &str) -> String {
+        deploy_with(run, checkout, text, Seed::default())
+    }
+
+    /// The seed of a deployed run with `env = "server"`, whose file needs the variable `NEEDED`.
+    fn seeded() -> Seed {
+        let set = |name: &str| BTreeSet::from([name.to_owned()]);
+        Seed { is_once: true, is_done: true, files: Some(set(".env")), required: set("NEEDED") }
+    }
+
+    #[test]
+    fn a_seeded_run_takes_only_what_it_needs_and_lacks() {
+        let mut run = RunVariables::default();
+        deploy(&mut run, "ada", "A=1 B=1");
+        for (checkout, text, expected) in [
+            ("ada", "A=2 C=1", "A=1 B=1"),
+            ("git", "A=2 DEBUG=1", "A=1 B=1"),
+            ("bob", "A=2 C=3 D=4 NEEDED=${A}${C}", "A=1 B=1 C=3 NEEDED=13"),
+            ("bob", "NEEDED=other", "A=1 B=1 C=3 NEEDED=13"),
+        ] {
+            assert_eq!(deploy_with(&mut run, checkout, text, seeded()), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_optional_file_that_was_missing_during_the_seed_adds_nothing_later() {
+        assert_eq!(deploy_with(&mut RunVariables::default(), "bob", "DEBUG=1", seeded()), "");
+    }
+
+    #[test]
+    fn a_shell_cannot_override_a_line_of_a_seeded_run() {
+        let mut run = RunVariables::default();
+        deploy(&mut run, "ada", "A=1 B=1 C=${C:-1}");
+        run.environment.insert("B".into(), "seed".into());
+        let owned = OwnedVariables { run, checkout: None, seed: seeded() };
+
+        let shell = ["A", "B", "C", "TAG"].map(|name| (name.to_owned(), "shell".to_owned()));
+        let counted = format!("{:?}", owned.environment(shell.into()));
+        assert_eq!(counted, r#"{"B": "seed", "C": "shell", "TAG": "shell"}"#);
+    }
+
+    #[test]
+    fn a_set_and_an_unset_can_be_undone() {
+        let mut run = RunVariables::default();
+        deploy(&mut run, "ada", "A=1 B=${A} C=${B}");
+        let names = ["A", "C", "D"].map(str::to_owned).into();
+        let before = run.part(&names);
+        run.unset("A", None);
+        run.rotate("C", "2");
+        run.set("D", "2");
+
+        run.restore(&names, &before);
+        assert_eq!(deploy(&mut run, "ci", ""), "A=1 B=1 C=1");
+        assert!(run.by_hand.is_empty());
+    }
+
+    fn deploy_with(run: &mut RunVariables, checkout: &str, text: &str, seed: Seed) -> String {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(".env"), text.replace(' ', "\n")).unwrap();
         let tracked = checkout.starts_with("git").then(|| ".env".to_owned()).into_iter().collect();
         let checkout = Some(CheckoutId { id: checkout.to_owned(), tracked });
-        let owned = Arc::new(OwnedVariables { run: run.clone(), checkout });
+        let owned = Arc::new(OwnedVariables { run: run.clone(), checkout, seed });
         owned.deploy_files(dir.path(), &[(".env", EnvFormat::Strict)], run).unwrap();
         let mut variables = Variables::new([]).owned_by(Some(&owned));
         let names = variables.read(dir.path(), ".env").unwrap();
@@ -419,8 +669,8 @@ mod tests {
         for checkout in ["ada", "new"] {
             assert_eq!(deploy(&mut run, checkout, "A=3 B=1 URL=x${A}"), "A=$$2 URL=x$$2");
         }
-        assert!(run.only_by_hand().contains_key("A"));
+        assert!(run.only_by_hand(|_| false).contains_key("A"));
         deploy(&mut run, "ada", "A='$$2'");
-        assert!(run.only_by_hand().is_empty());
+        assert!(run.only_by_hand(|_| false).is_empty());
     }
 }

@@ -52,7 +52,7 @@ impl EnvReference {
         owner: &Arc<OwnedVariables>,
     ) -> Option<Result<String, String>> {
         let environment = match owner.checkout {
-            Some(_) => Variables::of_process().collect(),
+            Some(_) => owner.environment(Variables::of_process().collect()),
             None => owner.run.environment.clone(),
         };
         let variables = Variables::new(environment).owned_by(Some(owner));
@@ -60,7 +60,9 @@ impl EnvReference {
             Ok(Some(value.clone()))
         } else {
             let reference = Self::parse(text)?;
-            if reference.environment_wins && variables.in_environment(&reference.name).is_some() {
+            let is_in_shell = variables.in_environment(&reference.name).is_some()
+                || owner.was_seeded_by_shell(&format!("env:{text}"));
+            if reference.environment_wins && is_in_shell {
                 return None;
             }
             reference.read_from(variables, base_dir)

@@ -51,7 +51,7 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
         }
         let secrets = tui_session::remote_command::secrets(&context.base_dir());
         if let Err(why) = driver_gateway::read_login(&secrets, reference) {
-            let secret = executor_secret::written::shown(reference);
+            let secret = executor_secret::written::named(reference);
             let text = format!("cannot read `basic_auth` of service `{name}`, {secret}: {why}");
             return Err(Failure::new(Exit::Invalid, text).hint("set that secret to USER:PASSWORD"));
         }

@@ -230,9 +230,7 @@ fn next_step(
         ];
     }
     if matches!(edit, Edit::Variables(_)) && is_rolled_back(view) {
-        return vec![
-            "the run keeps its earlier variables; repeat the command with other values".to_owned(),
-        ];
+        return vec!["the run keeps its earlier values; repeat the command with others".to_owned()];
     }
     let mut all = obstacles.into_iter().map(|obstacle| obstacle.advice);
     let Some(mut advice) = all.find(|advice| !advice.is_empty()) else {

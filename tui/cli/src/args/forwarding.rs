@@ -53,7 +53,9 @@ pub(crate) fn describe(mut words: Vec<OsString>, matches: &ArgMatches) -> Option
         || reads_value
         || (may_ask && io::stdin().is_terminal());
     let uses_volumes = matches!(names[..], ["volume", "backup" | "list" | "restore" | "snapshot"]);
-    let sets_variables = matches!(names[..], ["env", "set" | "unset"]) && !is_set(args, "dry_run");
+    let is_of_env = matches!(names[..], ["env", "set" | "unset"])
+        || (names == ["rollback"] && is_set(args, "env"));
+    let sets_variables = is_of_env && !is_set(args, "dry_run");
     Some(CommandLine { words, kind, files, reads_input, uses_volumes, sets_variables })
 }
 

@@ -75,6 +75,10 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub strict: bool,
+    /// True if env files only seed the variables of a run on a server.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub env_on_server: bool,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -95,6 +99,7 @@ impl RunSettings {
             rented: _,
             atomic,
             strict,
+            env_on_server,
             supply,
             restart_budget,
             retention,
@@ -127,6 +132,7 @@ impl RunSettings {
         keys.extend(supply.keys());
         keys.extend(atomic.then(|| ("deploy.atomic".to_string(), "true".to_string())));
         keys.extend(strict.then(|| ("deploy.strict".to_string(), "true".to_string())));
+        keys.extend(env_on_server.then(|| ("deploy.env".to_string(), "\"server\"".to_string())));
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
@@ -148,6 +154,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     ingress: None,
     atomic: false,
     strict: false,
+    env_on_server: false,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),

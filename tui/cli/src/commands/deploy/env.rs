@@ -12,7 +12,7 @@ use reconciler_core::{desired::is_variable_name, redact::MARK};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 use serde_json::json;
 use tui_change::change::entry;
-use tui_server::{Assignment, RunningCommand};
+use tui_server::{Assignment, RunningCommand, VariablesRequest};
 use tui_session::{
     args::flags::ChangeFlags,
     context::Context,
@@ -58,12 +58,15 @@ pub(crate) enum EnvVerb {
     },
 }
 
-pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
-    let Some(server) = tui_server::running() else {
+fn server() -> Result<&'static RunningCommand, Failure> {
+    tui_server::running().ok_or_else(|| {
         let text = "only a deployed run with `[driver] host` owns its variables";
-        let hint = "edit the env file, and run `levelhead up -d`";
-        return Err(Failure::new(Exit::Refused, text).hint(hint));
-    };
+        Failure::new(Exit::Refused, text).hint("edit the env file, and run `levelhead up -d`")
+    })
+}
+
+pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
+    let server = server()?;
     match verb {
         EnvVerb::Set { assignments, change } => {
             // The command is repeated in hints, which must not show a secret.
@@ -71,7 +74,8 @@ pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
                 word.split_once('=').map_or(word.clone(), |(name, _)| format!("{name}=VALUE"))
             });
             let words = shown.collect::<Vec<_>>().join(" ");
-            apply(&target.open()?, server, &parse(&assignments)?, ["set", &words], &change).await
+            let request = VariablesRequest::Assign(parse(&assignments)?);
+            apply(&target.open()?, &request, ["env set", &words], &change).await
         }
         EnvVerb::Unset { variables, change } => {
             variables
@@ -79,7 +83,8 @@ pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
                 .enumerate()
                 .try_for_each(|(position, name)| check_name(position, name))?;
             let all = variables.iter().map(|name| (name.clone(), Assignment::Unset)).collect();
-            apply(&target.open()?, server, &all, ["unset", &variables.join(" ")], &change).await
+            let request = VariablesRequest::Assign(all);
+            apply(&target.open()?, &request, ["env unset", &variables.join(" ")], &change).await
         }
         EnvVerb::List => list(server, target.global.json),
         EnvVerb::Export { target: path } => {
@@ -100,42 +105,27 @@ pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
     }
 }
 
-async fn apply(
+pub(super) async fn apply(
     context: &Context,
-    server: &RunningCommand,
-    assignments: &BTreeMap<String, Assignment>,
+    request: &VariablesRequest,
     [verb, arguments]: [&str; 2],
     flags: &ChangeFlags,
 ) -> Outcome {
-    let names: Vec<_> = assignments.keys().map(String::as_str).collect();
+    let words = format!("{verb} {arguments}");
     loop {
-        let mut change = tui_server::prepare_variables(server, assignments)?;
+        let mut change = tui_server::prepare_variables(server()?, request)?;
         change.notes.iter().for_each(print::note);
-        change.edit.note.message = Some(format!("env {verb} {}", names.join(" ")));
+        let names = Vec::from_iter(change.names).join(" ");
+        change.edit.note.message = Some(format!("{verb} {names}"));
+
         let edit = Edit::Variables(Box::new(change.edit));
-        let outcome =
-            entry::run(context, edit, &format!("env {verb} {arguments}"), &flags.how, &flags.flags)
-                .await?;
-        if outcome == Exit::Partial && !has_all(server, assignments)? {
-            print::note("note: the run keeps its earlier values");
-        }
-        if outcome != Exit::Stale {
+        let outcome = entry::run(context, edit, words.trim_end(), &flags.how, &flags.flags).await?;
+
+        // After somebody else's change, a repeated undo would take that one back.
+        if outcome != Exit::Stale || matches!(request, VariablesRequest::Undo) {
             return Ok(outcome);
         }
     }
-}
-
-fn has_all(
-    server: &RunningCommand,
-    assignments: &BTreeMap<String, Assignment>,
-) -> Result<bool, Failure> {
-    let rows = server.variables()?;
-    Ok(assignments.iter().all(|(name, assignment)| match assignment {
-        Assignment::Value(value) | Assignment::Secret(value) => {
-            rows.iter().any(|row| row.name == *name && row.value == *value)
-        }
-        Assignment::Unset => rows.iter().all(|row| row.name != *name),
-    }))
 }
 
 /// The error does not quote the word, which may be a secret that was typed in the wrong place.
@@ -212,17 +202,27 @@ fn read_value(name: &str) -> io::Result<String> {
 
 fn list(server: &RunningCommand, is_json: bool) -> Outcome {
     let all = server.variables()?;
+    let shadowed = server.shadowed_variables()?;
+    server.unused_variables()?.iter().for_each(print::note);
     if is_json {
         let rows = all.iter().map(|row| {
             let value = (!row.is_secret).then_some(&row.value);
-            json!({ "name": row.name, "value": value, "secret": row.is_secret, "file": row.file })
+            json!({
+                "name": row.name,
+                "value": value,
+                "secret": row.is_secret,
+                "file": row.file,
+                "shadowed_in": shadowed.get(&row.name).map_or(&[][..], Vec::as_slice),
+            })
         });
         print::json(&json!({ "schema": 1, "variables": rows.collect::<Vec<_>>() }))?;
         return Ok(Exit::Done);
     }
     let rows = all.iter().map(|row| {
         let value = if row.is_secret { MARK } else { &row.value };
-        let cells = [&row.name, row.file.as_deref().unwrap_or("env set"), value];
+        let by_hand =
+            if shadowed.contains_key(&row.name) { "env set, shadowed" } else { "env set" };
+        let cells = [&row.name, row.file.as_deref().unwrap_or(by_hand), value];
         cells.map(|cell| escape::line(cell).to_string()).to_vec()
     });
     table("NAME FROM VALUE", rows).iter().for_each(print::line);

@@ -4,6 +4,7 @@ use clap::Args;
 use driver_protocol::{Edit, query};
 use reconciler_core::id::GroupId;
 use tui_change::change::entry;
+use tui_server::VariablesRequest;
 use tui_session::{
     args::{
         flags::{ChangeFlags, UpdateArgs},
@@ -39,12 +40,20 @@ pub(crate) struct Rollback {
     /// The number of the release, from `levelhead history`.
     #[arg(long, value_name = "N")]
     to: Option<u64>,
+    /// Undo the last `env set` or `env unset`, and keep the code.
+    #[arg(long, conflicts_with_all = ["groups", "to"])]
+    env: bool,
     #[command(flatten)]
     change: ChangeFlags,
 }
 
 pub(crate) async fn roll_back(context: &Context, args: Rollback) -> Outcome {
-    let Rollback { groups, to, change } = args;
+    let Rollback { groups, to, env, change } = args;
+    if env {
+        let words = ["rollback --env", ""];
+        return super::env::apply(context, &VariablesRequest::Undo, words, &change).await;
+    }
+
     let names = groups.iter().map(|group| format!(" {group}"));
     let words: String = names.chain(to.map(|number| format!(" --to {number}"))).collect();
 

@@ -105,7 +105,7 @@ fn secrets_and_named_files_reach_the_server_only_with_a_confirmed_plan() {
     ada.write("key", "fourth-1e8f");
     ada.write("tell.sh", "false");
     let plan = ada.expect(0, "levelhead plan").out;
-    assert_has(&plan, &["at their next start: file:key", "keeps its values: env:WORD"]);
+    assert_has(&plan, &["get other values: file:key", "keeps its values: env:WORD"]);
     assert_has(&plan, &["levelhead restart --rolling job"]);
     ada.expect(0, "levelhead restart job --yes");
     assert_eq!([read("seen"), read("tell.sh")], ["first-7f3a second-9b2e third-5c1d\n", "true"]);

@@ -13,7 +13,7 @@ const CI: &str = include_str!("../../../../../docs/guides/deploy-from-ci.md");
 const STAGING: &str = include_str!("../../../../../docs/guides/staging.md");
 const COMMIT: &str = "git add -A && git -c user.name=a -c user.email=a@a.invalid commit -qm change";
 
-/// Deploys a project as `init` writes it. Its programs note their values on the host.
+/// Deploys a project as `init` writes it, except that its checkouts send their env files. Its programs note their values on the host.
 fn deployed(rig: &Rig) -> Checkout {
     let ada = Checkout::new(rig, "ada");
     let notes = rig.home(1).display().to_string();
@@ -27,6 +27,7 @@ fn deployed(rig: &Rig) -> Checkout {
     ada.write(".gitignore", "*.env\n");
     ada.expect(0, &format!("levelhead init --host {} --domain shop.example.com", Rig::target(1)));
     let file = fs::read_to_string(ada.path("cluster.toml")).unwrap();
+    let file = file.replace("env = \"server\"\n", "");
     let file = file.replace("kind = \"ssh\"", &format!("kind = \"ssh\"\n{}", rig.options()));
     ada.write(
         "cluster.toml",

@@ -97,9 +97,10 @@ fn old_nodes_keep_their_secret_after_a_bad_one_and_ci_deploys_a_fix() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = deployed(&rig);
     let plan = ada.copy_for("new").expect(0, "echo API_TOKEN=laptop-2a6b >.env; levelhead plan");
-    assert_has(&plan.out, &["has never deployed, and replaces the run's API_TOKEN"]);
+    assert_has(&plan.out, &["has never deployed, and changes the run's API_TOKEN", "[deploy]"]);
     let failed = ada.expect(72, "levelhead env set API_TOKEN=bad-5c1d --yes");
     assert_has(&failed.err, &["keeps its earlier values"]);
+    assert_eq!(ada.json("levelhead status")["state"], "converged");
     assert_restarts_with(&ada, "first-7f3a");
 
     ada.write(".env", "API_TOKEN=bad-1e8f\nMODE=live\nMAIL_PASSWORD=added-4d2c\n");
@@ -123,6 +124,100 @@ fn old_nodes_keep_their_secret_if_the_restart_after_an_edit_fails() {
     until_true("the driver is gone", || ada.driver_pid().is_none());
     ada.expect(0, "levelhead driver -d");
     assert_restarts_with(&ada, "first-7f3a");
+}
+
+#[test]
+fn a_node_that_crashes_gets_the_newest_secret_that_a_release_has_tried() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let web = APP.replace("boot.setup", "# boot.setup");
+    ada.declare(&rig, Some(1), &(web.clone() + &web.replace("group.web", "group.worker")));
+    for token in ["first-7f3a", "second-9b2e"] {
+        ada.write(".env", &format!("API_TOKEN={token}\n"));
+        ada.expect(0, "levelhead up -d --yes");
+    }
+    assert_restarts_with(&ada, "first-7f3a");
+    assert_has(
+        &ada.expect(0, "levelhead status").err,
+        &["web keeps the old value of env:API_TOKEN"],
+    );
+
+    ada.expect(0, "levelhead restart --rolling worker --yes");
+    assert_restarts_with(&ada, "second-9b2e");
+}
+
+/// Two env files as `init --host` names them, and a value that only `boot.env` has.
+fn seeded(rig: &Rig, more: &str) -> Checkout {
+    let ada = Checkout::new(rig, "ada");
+    declare_seeded(rig, &ada, more);
+    ada.write(".env", "MODE=live\n");
+    ada.write("cluster.env", "API_TOKEN=first-7f3a\nMAIL_PASSWORD=unused-4d2c\n");
+    ada.expect(0, "levelhead up -d --yes");
+    ada
+}
+
+fn declare_seeded(rig: &Rig, checkout: &Checkout, more: &str) {
+    let files = "['.env', { path = 'cluster.env', required = false }]";
+    let head = format!("env_file = {files}\ndriver.host = '10.77.0.11'\ndeploy.env = 'server'");
+    let web = APP.replace("\".env\"", files);
+    checkout.write_file(&format!("{head}\n{}{web}{more}", rig.provider("own")));
+}
+
+#[test]
+fn env_files_seed_the_run_once_and_then_add_only_what_the_file_requires() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = seeded(&rig, "boot.env.SHOWN = '${MODE}-${DEBUG:-off}'\n");
+    let bob = ada.copy_for("bob");
+    bob.write(".env", "MODE=dev\nDEBUG=on\nAPI_TOKEN=laptop-2a6b\nREGION=eu\n");
+    let up = bob.expect(0, "rm cluster.env; cp .env b.env; MODE=shell levelhead up -d --yes");
+    assert_has(&up.err, &["differs from the run in API_TOKEN, DEBUG, MODE, REGION", "No changes"]);
+    assert_has(&up.err, &["ignores that of your shell"]);
+    assert_has(&bob.expect(0, "levelhead plan --env-file b.env").out, &["No changes"]);
+
+    declare_seeded(&rig, &bob, "boot.env.SHOWN = '${REGION}-${DEBUG:-off}'\n");
+    bob.expect(0, "levelhead up -d --yes");
+    assert_eq!(value(&ada, "SHOWN").unwrap(), "eu-off");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
+    assert_eq!(value(&ada, "DEBUG"), None);
+}
+
+#[test]
+fn env_set_wins_over_the_file_until_it_is_undone() {
+    let Some(rig) = Rig::start(1) else { return };
+    let more = "boot.ports = ['http']\nboot.env.DATABASE_URL = 'db://{service:web}'\n[service.web]";
+    let ada = seeded(&rig, more);
+    let managed = "postgres://app:managed-8a4f@db.test/shop";
+    let set = ada.expect(0, &format!("levelhead env set DATABASE_URL={managed} --yes"));
+    assert_has(&set.err, &["overrides boot.env.DATABASE_URL in web"]);
+    assert!(!set.err.contains("managed-8a4f"), "{set:?}");
+    assert_has(&ada.expect(0, "levelhead plan").out, &["No changes"]);
+
+    ada.expect(0, "levelhead env set API_TOKEN=second-9b2e --yes");
+    ada.expect(0, "echo 2 >app/version; levelhead up -d --yes");
+    ada.expect(0, "levelhead rollback --env --yes");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
+    assert_eq!(value(&ada, "DATABASE_URL").unwrap(), managed);
+
+    ada.expect(0, "levelhead rollback --env --yes");
+    assert!(value(&ada, "DATABASE_URL").unwrap().starts_with("db://127.0.0.1:"));
+    assert_has(&ada.expect(0, "levelhead plan").out, &["No changes"]);
+    assert_has(&ada.expect(71, "levelhead rollback --env --yes").err, &["no change of `env`"]);
+}
+
+#[test]
+fn a_new_run_takes_all_its_values_from_an_export() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = seeded(&rig, "boot.env.DB_HOST = 'old'\n");
+    ada.expect(0, "levelhead env set API_TOKEN=second-9b2e DB_HOST=new --yes");
+    ada.expect(0, "levelhead env unset MAIL_PASSWORD --yes && levelhead env export ../saved");
+    ada.expect(0, "levelhead down --volumes --yes && cp ../saved .env");
+
+    // The second deploy reads the outdated cluster.env again.
+    ada.expect(0, "levelhead up -d --yes");
+    assert_has(&ada.expect(0, "levelhead up -d --yes").err, &["No changes"]);
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
+    assert_eq!(value(&ada, "DB_HOST").unwrap(), "new");
+    assert_eq!(value(&ada, "MAIL_PASSWORD"), None);
 }
 
 #[test]

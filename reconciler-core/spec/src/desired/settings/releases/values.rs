@@ -13,7 +13,6 @@ use super::Releases;
 use crate::{
     desired::{BootSpec, NodeSpec, SecretRef, compact_serde::is_default, settings::code::Source},
     id::{GroupId, RevisionDigest},
-    time::Timestamp,
     util::tree::CollectTree as _,
 };
 
@@ -47,6 +46,9 @@ pub struct Values {
     /// The names among them that `env set` has given a value.
     #[serde(skip_serializing_if = "is_default")]
     pub set_by_hand: BTreeSet<String>,
+    /// The names whose values win over `boot.env`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub overriding: BTreeSet<String>,
     /// The secrets that get another value.
     #[serde(skip_serializing_if = "is_default")]
     pub rotated: BTreeSet<SecretRef>,
@@ -58,6 +60,7 @@ impl Values {
         env_files: BTreeMap::new(),
         variables: None,
         set_by_hand: BTreeSet::new(),
+        overriding: BTreeSet::new(),
         rotated: BTreeSet::new(),
     };
 }
@@ -134,14 +137,12 @@ fn patch<T: Clone>(table: &mut BTreeMap<String, T>, changes: &BTreeMap<String, O
     }
 }
 
-/// The secrets that a service was running with when they changed without a new revision.
+/// Release 0.1.4's form of [`ValuesInUse::untried`], with one set for all secrets of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fallback {
     pub revision: RevisionDigest,
     pub set: String,
-    /// The nodes that have been ready since this time, or longer, have those values.
-    pub ready_since: Timestamp,
-    /// True once an update tries the new values. The old nodes then keep these.
+    /// True once an update has tried the new values. Otherwise it has no effect.
     pub is_active: bool,
 }
 
@@ -198,6 +199,10 @@ pub struct ValuesInUse {
     pub is_refresh: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub fallbacks: BTreeMap<GroupId, Fallback>,
+    /// By the revision of a service, its secrets whose current value no release has tried, each with
+    /// the set that has the last tried one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub untried: BTreeMap<RevisionDigest, BTreeMap<SecretRef, String>>,
     /// For each secret that has changed, the first release that had its present value.
     #[serde(skip_serializing_if = "is_default")]
     pub changed_in: BTreeMap<SecretRef, u64>,
@@ -212,6 +217,7 @@ impl ValuesInUse {
         is_unproven: false,
         is_refresh: false,
         fallbacks: BTreeMap::new(),
+        untried: BTreeMap::new(),
         changed_in: BTreeMap::new(),
     };
 
@@ -238,6 +244,12 @@ impl ValuesInUse {
         own.or(fallback.map(|old| old.set.as_str())).or(self.current.secrets.as_deref())
     }
 
+    /// Like [`Self::set_of`], for one secret, which may be untried.
+    pub fn set_with(&self, revision: RevisionDigest, secret: &SecretRef) -> Option<&str> {
+        let tried = self.untried.get(&revision).and_then(|sets| sets.get(secret));
+        tried.map(String::as_str).or(self.set_of(revision))
+    }
+
     /// The set of secrets for the setup of the release that is preparing.
     pub fn set_of_setup(&self) -> Option<&str> {
         self.preparing.as_deref().or(self.current.secrets.as_deref())
@@ -255,6 +267,7 @@ impl ValuesInUse {
         all.chain(staged)
             .filter_map(Option::as_deref)
             .chain(self.fallbacks.values().map(|old| old.set.as_str()))
+            .chain(self.untried.values().flat_map(BTreeMap::values).map(String::as_str))
     }
 }
 
