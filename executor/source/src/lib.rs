@@ -34,7 +34,7 @@ pub mod watch;
 mod written;
 
 pub use capture::Mode;
-pub use install_copy::{InstallCopy, Writer};
+pub use install_copy::InstallCopy;
 pub use snapshot::{Snapshot, id_of};
 pub use store::Store;
 pub use trees::{Trees, install_key, tree_of};

@@ -8,6 +8,8 @@
 //! | `KEY.built/` | The files that its setup has built at the paths of volumes. |
 //! | `written/` | The files that nodes wrote to directories which are gone. |
 //! | `installs/` | The results of `boot.install`, in the same layout. Their users are directories. |
+//! | `spares/` | Copies of those results, which setups borrow. |
+//! | `KEY.spare/` | Such a copy, on its way into or out of `KEY/`. |
 //! | `KEY.lock` | Held while the directory is made or removed. |
 //! | `KEY.donor` | An old directory, while its unchanged files move to `KEY/`. |
 //! | `trash/KEY` | An old directory that is being deleted. |
@@ -191,7 +193,7 @@ impl Trees {
         }
     }
 
-    fn move_to_trash(&self, dir: &Path) -> io::Result<()> {
+    pub(crate) fn move_to_trash(&self, dir: &Path) -> io::Result<()> {
         let trash = self.dir.join("trash");
         fs::create_dir_all(&trash)?;
         let to = trash.join(dir.file_name().unwrap_or_default());
@@ -320,6 +322,7 @@ impl Trees {
         self.discard_donor(&self.path(key));
         if_found(fs::remove_file(self.beside(key, "files")))?;
         remove_tree(&self.beside(key, "built"))?;
+        remove_tree(&self.beside(key, "spare"))?;
         fs::remove_file(self.beside(key, "lock"))
     }
 

@@ -65,7 +65,7 @@ impl Trees {
     }
 
     /// Makes `path` in the directory `key` a link to `target`, in place of any code that is there.
-    pub fn link(&self, key: &str, path: &Path, target: &Path) -> io::Result<()> {
+    fn link(&self, key: &str, path: &Path, target: &Path) -> io::Result<()> {
         symlink(target, self.clear(key, path)?)
     }
 
@@ -81,7 +81,7 @@ impl Trees {
     }
 
     /// The full `path`, unless a link on its way could lead out of the directory `key`.
-    fn place_of(&self, key: &str, path: &Path) -> io::Result<PathBuf> {
+    pub(crate) fn place_of(&self, key: &str, path: &Path) -> io::Result<PathBuf> {
         let dir = self.path(key);
         match path.ancestors().skip(1).find(|folder| dir.join(folder).is_symlink()) {
             Some(link) => Err(io::Error::other(format!("{} is a link", link.display()))),

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_plugin::{Preparation, Stage, StageSink, permit::Permit};
-use executor_source::{InstallCopy, Snapshot, Trees, Writer, install_key, tree_of};
+use executor_source::{InstallCopy, Snapshot, Trees, install_key, tree_of};
 use executor_volume::create_private_dir;
 use reconciler_model::{
     desired::NodeSpec,
@@ -145,15 +145,22 @@ fn ensure(setup: &Setup<'_>, report: &dyn Fn(Stage)) -> Result<(), Problem> {
                 run_install(setup, install, dir, lock, log)?;
             }
             Some(install) => {
-                let writer = if source.setup.is_empty() { Writer::Nobody } else { Writer::Setup };
-                copies = reuse_install(setup, &key, install, &snapshot, writer, log)?;
+                let installed = reuse_install(setup, &key, install, &snapshot, log)?;
+                for path in install.creates.iter().map(Path::new) {
+                    let copy = provider.sources.install_copy(&key, &installed, path)?;
+                    if source.setup.is_empty() {
+                        copy.link()?;
+                    } else {
+                        copies.push(copy.lend()?);
+                    }
+                }
             }
             None => {}
         }
         if !source.setup.is_empty() {
             setup.run(&Step { key: "boot.setup", argv: &source.setup, dir, lock, log })?;
         }
-        copies.into_iter().try_for_each(InstallCopy::share_unchanged)?;
+        copies.into_iter().rev().try_for_each(InstallCopy::take_back)?;
         for path in spec.volume_mounts().into_iter().filter_map(|mount| mount.path) {
             provider.sources.keep_built(&key, Path::new(&path), &snapshot)?;
         }
@@ -179,34 +186,25 @@ fn run_install(
     Err(Failed::Setup(Problem::Workload(format!("`boot.install` did not create `{missing}`"))))
 }
 
-/// Runs `install` unless it has run with the same inputs, and gives the directory `key` its results.
+/// Runs `install` unless it has run with the same inputs, and keeps its directory for `key`. Returns that.
 fn reuse_install(
     setup: &Setup<'_>,
     key: &str,
     install: &Install,
     snapshot: &Snapshot,
-    writer: Writer,
     log: &Path,
-) -> Result<Vec<InstallCopy>, Failed> {
+) -> Result<PathBuf, Failed> {
     let provider = setup.provider;
     let installs = provider.sources.installs();
     let inputs = snapshot.clone().only(&install.inputs);
     let own = install_key(install, &inputs);
     installs.hold(key, &own)?;
     installs.ensure(&own, setup.deadline, end_interrupted, |dir, lock| {
+        provider.sources.discard_spares()?;
         provider.snapshots.write_out(&inputs, dir)?;
         run_install(setup, install, dir, lock, log)
     })?;
-    let dir = std::path::absolute(installs.path(&own))?;
-    let mut copies = Vec::new();
-    for path in install.creates.iter().map(Path::new) {
-        if writer == Writer::Setup || path.ends_with("node_modules") {
-            copies.push(provider.sources.copy_install(key, &dir, path, writer)?);
-        } else {
-            provider.sources.link(key, path, &dir.join(path))?;
-        }
-    }
-    Ok(copies)
+    Ok(installs.path(&own))
 }
 
 #[derive(Debug, thiserror::Error)]
