@@ -16,7 +16,7 @@ use crate::delivered::SecretValues;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Fingerprints(BTreeMap<String, String>);
 
-fn fingerprint(run: Uuid, value: &str) -> String {
+pub fn fingerprint(run: Uuid, value: &str) -> String {
     RevisionDigest::of(format!("{run} {value}").as_bytes()).short().chars().take(4).collect()
 }
 

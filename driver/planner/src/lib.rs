@@ -19,5 +19,6 @@ pub mod moves;
 mod placement;
 pub mod plan;
 pub mod providers;
+pub mod setup_values;
 pub mod state;
 pub mod warnings;

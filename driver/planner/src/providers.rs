@@ -7,7 +7,7 @@ use driver_backend::{
     clock::millis,
     options::Options,
 };
-use driver_config::{AgentListenConfig, ProviderSupport};
+use driver_config::{AgentListenConfig, ProviderSupport, delivered::SecretValues};
 use executor_plugin::Capabilities;
 use executor_secret::Secrets;
 use reconciler_core::{
@@ -18,14 +18,17 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use super::capacity::{Declared, declared};
+use super::{
+    capacity::{Declared, declared},
+    setup_values::SetupValues,
+};
 
 /// The providers as the controller sees them. It never calls one.
 pub struct ProviderInfo {
     capabilities: BTreeMap<ProviderName, Capabilities>,
     digests: BTreeMap<ProviderName, PlanHash>,
     backends: ProviderGuards,
-    secrets: Secrets,
+    setup_values: SetupValues,
     declared: Declared,
     fit: ProviderSupport,
     agents: Option<AgentListenConfig>,
@@ -41,7 +44,7 @@ impl Default for ProviderInfo {
             capabilities: BTreeMap::new(),
             digests: BTreeMap::new(),
             backends: ProviderGuards::default(),
-            secrets: Secrets::default(),
+            setup_values: SetupValues::default(),
             declared: Declared::new(),
             fit: ProviderSupport::default(),
             agents: None,
@@ -59,6 +62,11 @@ impl ProviderInfo {
             let text = declared_text(name, provider.capabilities(), &fit);
             (name.clone(), PlanHash::of(text.as_bytes()))
         });
+        let is_on_server = SecretValues::are_kept_in(&options.base_dir);
+        let setup_values = SetupValues {
+            file: (!is_on_server).then(|| options.paths.dir().join("setup-values.json")),
+            secrets: options.secrets.clone(),
+        };
         Self {
             digests: digests.collect_tree(),
             capabilities: providers
@@ -66,7 +74,7 @@ impl ProviderInfo {
                 .map(|(name, provider)| (name.clone(), provider.capabilities().clone()))
                 .collect_tree(),
             backends,
-            secrets: options.secrets.clone(),
+            setup_values,
             declared: declared(&options.providers),
             agents: options.agents.clone(),
             fit,
@@ -104,7 +112,11 @@ impl ProviderInfo {
     }
 
     pub const fn secrets(&self) -> &Secrets {
-        &self.secrets
+        &self.setup_values.secrets
+    }
+
+    pub const fn setup_values(&self) -> &SetupValues {
+        &self.setup_values
     }
 
     /// The capacities that the config file declares.

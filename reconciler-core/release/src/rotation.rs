@@ -88,15 +88,16 @@ pub fn with_setups_repeated(
 
 /// The next generation of `live`, in which an update replaces the nodes of `groups`.
 ///
-/// Only a server knows whether a secret has changed, so any other driver repeats each setup that gets one.
-pub fn restarted(live: &ClusterShape, groups: &[GroupId]) -> ClusterShape {
-    let releases = &live.origin().releases;
-    let is_on_server = releases.values.current.secrets.is_some();
+/// Their setup is repeated only if it `has_other_secrets` than those that it ran with.
+pub fn restarted(
+    live: &ClusterShape,
+    groups: &[GroupId],
+    has_other_secrets: impl Fn(&NodeSpec) -> bool,
+) -> ClusterShape {
     let mark = live.requested_generation().to_string();
     live.restarted_rolling(groups).with_code(|group| {
         let spec = NodeSpec::clone(&group.spec);
-        let repeats =
-            !is_on_server && groups.contains(&group.group) && spec.setup_secrets().next().is_some();
+        let repeats = groups.contains(&group.group) && has_other_secrets(&spec);
         if repeats { spec.with_setup_values(Some(&mark)) } else { spec }
     })
 }

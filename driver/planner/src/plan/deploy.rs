@@ -61,7 +61,10 @@ impl StateRef<'_> {
         let groups = groups?;
         self.refuse_without_nodes(names, RunStateChange::Restart)?;
 
-        let target = release::restarted(self.shape, &groups);
+        let setups = self.providers.setup_values();
+        let target = release::restarted(self.shape, &groups, |spec| {
+            setups.may_have_changed(self.shape, spec)
+        });
         let restarted = target.groups().filter(|group| groups.contains(&group.group));
         let powers = restarted
             .map(|group| (group.group.clone(), started_if_stopped(&group.power, group.count)));

@@ -380,6 +380,42 @@ fn a_project_that_installs_itself_runs_from_its_release_and_its_build_gets_all_v
 }
 
 #[test]
+fn a_restart_repeats_the_setup_only_for_another_value() {
+    let project = Project::deployed("", "");
+    let setups_after_restart = || {
+        project.0.expect(0, &["restart", "--rolling", "worker", "--yes"]);
+        let log = project.read("log");
+        log.lines().filter_map(|line| line.strip_prefix("setup 1 ")).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(setups_after_restart(), "first-value done");
+
+    // The next command has a driver of its own, which never saw the first value.
+    project.0.expect(0, &["driver", "--stop"]);
+    project.put(".env", "API_TOKEN=second-value");
+    assert_eq!(setups_after_restart(), "first-value done second-value done");
+    assert_eq!(setups_after_restart(), "first-value done second-value done");
+    project.down();
+}
+
+#[test]
+fn a_setup_that_writes_to_the_install_leaves_the_old_release_alone() {
+    let install = "boot.install = { inputs = 'needs', creates = 'deps', command = ['sh', '-c', \
+                   'mkdir deps; printf client >deps/client'] }";
+    let project = Project::deployed("", install);
+    project.put("app/app.sh", &format!("[ $1 != setup ] || cat version >>deps/client\n{APP}"));
+    for version in [2, 3] {
+        // An update stops the worker's only node, but nobody calls that.
+        assert!(!project.up(0, version).contains("worker: This replaces"));
+        assert_eq!(project.sh("web", "cat deps/client"), format!("client{version}"));
+    }
+    for client in ["client2", "client"] {
+        assert!(!project.0.expect(0, &["rollback", "--yes"]).err.contains("downtime"));
+        assert_eq!(project.sh("web", "cat deps/client"), client);
+    }
+    project.down();
+}
+
+#[test]
 fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
     let install = "boot.install = { inputs = 'needs', creates = 'deps', command = ['sh', '-c', \
                    'ls >> $DIR/installs; mkdir -p deps/bin; ln -s /bin/cat deps/bin/show'] }";
