@@ -290,7 +290,10 @@ impl SecretValues {
         let has_peers = file.is_ok_and(|file| file.is_some_and(|file| file.standbys > 0));
         let base = base.to_owned();
         // A journal that was restored or moved names sets that this server never had.
-        let load = move |id: &str| Some(Self::set_in(&base, id).ok()??.shipped());
+        let load = move |id: Option<&str>| {
+            let file = id.map_or_else(|| path(&base), |id| set_path(&base, id));
+            Some(read_private::<Self>(&file).ok()??.shipped())
+        };
         let secrets = Secrets::on_host().with_sets(load);
         secrets.receive(self.shipped());
         if has_peers { secrets.with_peers() } else { secrets }

@@ -153,12 +153,12 @@ impl Secrets {
         self
     }
 
-    /// On the driver's server: `load` reads a set of secrets that the journal names.
+    /// On the driver's server: `load` reads a set of secrets that the journal names, or those outside the sets.
     #[doc(hidden)]
     #[must_use]
     pub fn with_sets(
         self,
-        load: impl Fn(&str) -> Option<Vec<Shipped>> + Send + Sync + 'static,
+        load: impl Fn(Option<&str>) -> Option<Vec<Shipped>> + Send + Sync + 'static,
     ) -> Self {
         self.versions_mut().load = Some(Box::new(load));
         self
@@ -308,11 +308,15 @@ impl Secrets {
             return Some(own);
         }
         let all = self.0.shipped.as_ref()?.read().unwrap_or_else(PoisonError::into_inner);
-        [self.1, Reader::Driver]
+        let known = [self.1, Reader::Driver]
             .into_iter()
             .find_map(|reader| all.get(&(reader, reference.clone())))
-            .cloned()
-            .or_else(|| versions.staged(reference))
+            .cloned();
+        if known.as_ref().is_some_and(|known| known.value.is_ok()) {
+            return known;
+        }
+        let added = || versions.added(reference).filter(|added| added.value.is_ok());
+        versions.staged(reference).or_else(added).or(known)
     }
 
     fn value(&self, reference: &SecretRef, rerun: Rerun) -> Result<Secret, String> {

@@ -24,8 +24,9 @@ pub(super) enum Reader {
     Setup,
 }
 
-/// Reads the set of secrets with an id. `None` if this machine lacks it.
-pub(super) type LoadSet = Box<dyn Fn(&str) -> Option<Vec<Shipped>> + Send + Sync>;
+/// Reads the set of secrets with an id, or without one the secrets outside the sets. Returns `None` if
+/// this machine lacks them.
+pub(super) type LoadSet = Box<dyn Fn(Option<&str>) -> Option<Vec<Shipped>> + Send + Sync>;
 
 #[derive(Default)]
 pub(super) struct Versions {
@@ -65,7 +66,7 @@ impl Versions {
         self.sets.retain(|id, _| in_use.sets().any(|used| used == id));
         for id in in_use.sets() {
             if !self.sets.contains_key(id)
-                && let Some(set) = load(id)
+                && let Some(set) = load(Some(id))
             {
                 values.extend(set.iter().filter_map(|secret| secret.value.clone().ok()));
                 self.sets.insert(id.to_owned(), set);
@@ -107,6 +108,12 @@ impl Versions {
         {
             self.started.insert((revision, reference.clone()), value.to_owned());
         }
+    }
+
+    /// The value of a secret that the server has got since this process started.
+    pub(super) fn added(&self, reference: &SecretRef) -> Option<Shipped> {
+        let kept = self.load.as_ref()?(None)?;
+        kept.into_iter().find(|secret| secret.reference == *reference)
     }
 
     /// The value of a secret that only an open release has.

@@ -72,8 +72,8 @@ pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<Plan, 
     Ok(context.hints.proposed(Box::pin(offline.propose(&options, change.clone())).await?))
 }
 
-/// The plan of the running driver. `None` if there is none, or if it lacks the providers or secrets
-/// that a renewal is about to give it.
+/// The plan of the running driver. `None` if there is none, or if it lacks providers or secrets
+/// that it gets once the plan is confirmed.
 async fn plan_by_driver(context: &Context, change: &Change) -> Result<Option<Plan>, Failure> {
     let is_file = matches!(change.edit, Edit::File { .. });
     // The driver that carries the plan out will be this program.
@@ -91,8 +91,9 @@ async fn plan_by_driver(context: &Context, change: &Change) -> Result<Option<Pla
         let code = failure.refusal.as_deref();
         matches!(code, Some(RefusalCode::SecretUnavailable | RefusalCode::NotListed { .. }))
     };
+    let brings_secrets = outdated.is_some() || (is_file && remote_command::current().is_some());
     match answer.transpose().map_err(Failure::from) {
-        Err(failure) if outdated.is_some() && lacks_secret(&failure) => Ok(None),
+        Err(failure) if brings_secrets && lacks_secret(&failure) => Ok(None),
         answer => answer,
     }
 }

@@ -86,7 +86,10 @@ impl Server<'_> {
         let restarts_driver = command.upgrades
             || command.has_new_access
             || self.home.delivered()?.as_ref().map(startup) != command.file.as_ref().map(startup)
-            || command.immediate_secrets(&kept).differing(&kept).next().is_some();
+            || command
+                .secrets
+                .differing(&kept)
+                .any(|secret| !command.node_secrets.contains(secret));
         Ok(Forecast { restarts_driver, sets: command.sets.clone() })
     }
 

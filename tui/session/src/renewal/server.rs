@@ -110,10 +110,9 @@ impl<'a> Renewals<'a> {
             new.has_new_access || own.is_none_or(|own| !self.serves(own, &new.startup));
         let mut variables = new.variables.differing();
         if let Some(own) = &self.context.secret_values {
-            // A release brings its own values of the secrets that the driver knows.
+            // The driver reads the secrets of nodes from the server's files when it needs them.
             let differing = new.secrets.differing(own);
-            let needed =
-                differing.filter(|secret| !new.node_secrets.contains(secret) || !own.has(secret));
+            let needed = differing.filter(|secret| !new.node_secrets.contains(secret));
             variables.extend(needed.map(ToString::to_string));
         }
         (Differences { variables, has_moved, has_new_settings }, new)

@@ -19,4 +19,5 @@ mod standbys;
 mod standing_orders;
 pub(crate) mod support;
 mod team;
+mod undisturbed;
 mod variables;
