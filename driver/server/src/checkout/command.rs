@@ -28,6 +28,9 @@ use crate::{
 const PASSED: [&str; 3] = ["CLICOLOR_FORCE", "COLORTERM", "NO_COLOR"];
 /// Further ones for the console. Other commands may start a driver, which must not inherit them.
 const FOR_CONSOLE: [&str; 5] = ["ACCESSIBLE", "LANG", "LC_ALL", "LC_CTYPE", "LEVELHEAD_PALETTE"];
+/// Runs the words after it, and turns a signal that ends them into an exit code. A terminal sends Ctrl-C
+/// straight to the server, and `ssh` would report that end like a lost connection.
+const REPORT_SIGNAL: [&str; 4] = ["sh", "-c", r#"trap : INT QUIT; "$@"; exit $?"#, "sh"];
 
 /// The path in the server's directory `files` for the absolute `path` of the person's machine.
 pub(crate) fn on_server(files: &Path, path: &Path) -> PathBuf {
@@ -83,10 +86,11 @@ impl Checkout {
             .filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?)))
             .collect();
         let dir = server.greeting.command_dir.to_string_lossy().into_owned();
-        let mut argv = vec!["env"];
+        let has_terminal = self.front_end.has_terminal();
+        let mut argv = if has_terminal { REPORT_SIGNAL.to_vec() } else { Vec::new() };
+        argv.push("env");
         argv.extend(variables.iter().map(String::as_str));
         argv.extend([server.program.as_str(), VERB, "--visit", &dir]);
-        let has_terminal = self.front_end.has_terminal();
         let failed = cannot(format!("run the command on {}", server.target));
         let ssh = self.block_on(server.link.attach(&argv, has_terminal))?.map_err(&failed)?;
         let streams = match (has_terminal, self.line.reads_input) {

@@ -149,6 +149,8 @@ fn prompts_the_console_signals_and_files_work_as_they_do_locally() {
         ada.expect(0, &format!("rm -f screen; {script}")).out
     };
     assert_has(&typing("y\\n", "Continue", "levelhead up"), &["converged:"]);
+    let interrupted = typing("\\003", "Continue", "trap : INT; levelhead down; echo exit $?");
+    assert_has(&interrupted, &["exit 130"]);
     typing("q", "web-1", "stty cols 120 rows 40; levelhead console");
 
     ada.expect(0, "levelhead scale web=1 --yes && levelhead plan --reset --json >plan.json");
