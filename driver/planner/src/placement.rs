@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use driver_protocol::{Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
-    desired::{ClusterShape, Location},
+    desired::{ClusterShape, Location, VolumeAccess},
     id::{GroupId, LogicalNodeId},
     placement::{Forecast, Unplaced, remember_data},
 };
@@ -97,11 +97,15 @@ fn subject(Unplaced { slot, count, is_surge, .. }: &Unplaced) -> String {
 pub(super) fn with_notes(
     mut notes: BTreeMap<GroupId, Vec<String>>,
     forecast: Option<&Forecast>,
+    target: &ClusterShape,
 ) -> BTreeMap<GroupId, Vec<String>> {
     let Some(forecast) = forecast else { return notes };
     let mut add = |group: &GroupId, note| notes.entry(group.clone()).or_default().push(note);
     for (group, places) in by_group(&forecast.arriving) {
-        add(group, format!("Placement: {places}"));
+        add(
+            group,
+            format!("Placement: {places}{}", volume_reason(target, group).unwrap_or_default()),
+        );
     }
     for (group, places) in by_group(&forecast.left_behind) {
         add(
@@ -113,6 +117,22 @@ pub(super) fn with_notes(
         add(&one.slot.group, format!("{} will wait for {}", subject(one), one.what));
     }
     notes
+}
+
+/// Names the volumes that keep the nodes of `name` from being spread over the hosts.
+fn volume_reason(target: &ClusterShape, name: &GroupId) -> Option<String> {
+    let group = target.group(name)?;
+    let hosts = target.placement().pools.get(&group.spec.provider)?.sites.len();
+    let mut volumes = Vec::new();
+    for mount in group.spec.volume_mounts() {
+        if target.volume(&mount.name)?.access != VolumeAccess::PerSlot {
+            volumes.push(format!("`{}`", mount.name));
+        }
+    }
+    if group.count < 2 || hosts < 2 || volumes.is_empty() {
+        return None;
+    }
+    Some(format!(" (all nodes run on the host of their volumes: {})", volumes.join(", ")))
 }
 
 /// Lists the locations of each group, as in `web-0, web-2 on own/a; 40 nodes on vast`.

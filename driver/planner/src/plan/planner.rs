@@ -362,7 +362,7 @@ impl PlanJob {
         view.returns_to = self.returns_to;
         view.after_success.clone_from(&self.after_success);
         view.deletes_history = self.loses_history();
-        view.notes = placement::with_notes(notes, self.placed.get());
+        view.notes = placement::with_notes(notes, self.placed.get(), &self.target);
         let spent = self.ledger.total(self.now).spent;
         view.cost =
             self.forecast.get().and_then(|forecast| cost::view(forecast, spent, &self.target));

@@ -119,7 +119,7 @@ pub(crate) fn note_surge_data(
     }
 }
 
-/// Explains each update that causes downtime because a port or volume rules out a surge, and
+/// Names each update that causes downtime, with the port or volume that rules out a surge, and
 /// warns about rolling restarts without one.
 pub(crate) fn downtime_notes(
     plan: &LifecyclePlan,
@@ -135,10 +135,15 @@ pub(crate) fn downtime_notes(
         let claim = target.claims_of(&group.spec).first().map(Claim::describe);
         let has_gpus = group.spec.shape.gpus.is_some() && !group.spec.boot.uses_data();
         let own = if has_gpus { "the slot's GPUs" } else { "the slot's data" };
-        let claim = claim.or_else(|| has_data.then(|| own.to_owned()))?;
-        let note = format!(
-            "this update causes downtime: only one node at a time can have {claim}, so the old one stops first"
-        );
+        let reason = claim.or_else(|| has_data.then(|| own.to_owned())).map(|claim| {
+            format!("only one node at a time can have {claim}, so the old one stops first")
+        });
+        // Nobody calls a group without ports, such as a worker.
+        let note = match reason {
+            reason if group.spec.boot.ports.is_empty() => reason?,
+            Some(reason) => format!("this update causes downtime: {reason}"),
+            None => "this update causes downtime".to_owned(),
+        };
         Some((impact.group.clone(), vec![note]))
     };
     let mut notes: BTreeMap<GroupId, Vec<String>> =

@@ -106,8 +106,13 @@ fn is_reason(change: &ChangeView) -> bool {
         || (change.kind == ChangeKind::Replace && reason == "configuration changed")
 }
 
+/// True if this or an earlier release writes `text` for `impact`.
+pub(crate) fn is_summary(text: &str, impact: &Impact) -> bool {
+    text.replace(" (causes downtime)", "") == impact.summary() || text == summary(impact)
+}
+
 /// The summary that release 0.1 wrote for `impact`.
-pub(crate) fn summary(impact: &Impact) -> String {
+fn summary(impact: &Impact) -> String {
     let Impact { replaced, minimum_available, desired, peak, .. } = impact;
     let how = match impact.mode {
         UpdateMode::Rolling | UpdateMode::Recreate if *replaced == 1 => "node",

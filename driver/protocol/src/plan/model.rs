@@ -492,8 +492,7 @@ impl PlanGroupView {
             peak: view.peak,
             downtime: view.downtime,
         };
-        let same =
-            view.summary == impact.summary() || view.summary == plan_wording::summary(&impact);
+        let same = plan_wording::is_summary(&view.summary, &impact);
         Some(if same { Ok(impact) } else { Err(StoredPlanError::Member("summary")) })
     }
 }

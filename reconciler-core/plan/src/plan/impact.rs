@@ -55,10 +55,9 @@ impl Impact {
             UpdateMode::Rolling => "nodes in a rolling update",
             UpdateMode::Recreate => "nodes all at once",
         };
-        let downtime = if self.downtime { " (causes downtime)" } else { "" };
         format!(
             "replaces {replaced} {how}: at least {minimum_available} of {desired} \
-             available{downtime}, at most {peak} in total"
+             available, at most {peak} in total"
         )
     }
 

@@ -97,7 +97,7 @@ pub fn lines(plan: &Plan, file: &ClusterShape) -> Vec<String> {
         lines.push(format!("{mark} {action} {slots}  ({why})"));
     }
     lines.extend(remarks.entries().map(|(remark, groups)| format!("  {groups}: {remark}")));
-    let footer = format!("plan {}", plan.hash);
+    let footer = format!("plan {}", plan.hash.short());
     lines.extend(plan_text::after_groups(plan, Vec::new(), footer).concat());
     lines
 }
@@ -118,9 +118,10 @@ fn changed_keys(plan: &Plan, group: &PlanGroupView, file: &ClusterShape) -> Vec<
     keys
 }
 
-/// Says so if an update leaves a service with fewer ready nodes than it should have.
+/// Says so if an update leaves a group that others call with fewer ready nodes than it should have.
 fn downtime(group: &PlanGroupView, file: &ClusterShape) -> Option<String> {
     let impact = group.impact.as_ref()?;
-    let is_job = file.group(&group.group)?.policy.kind == GroupKind::Job;
-    (!is_job && impact.minimum_available < group.to).then(|| format!("This {}.", impact.summary))
+    let declared = file.group(&group.group)?;
+    let is_called = declared.policy.kind != GroupKind::Job && !declared.spec.boot.ports.is_empty();
+    (is_called && impact.minimum_available < group.to).then(|| format!("This {}.", impact.summary))
 }
