@@ -24,6 +24,7 @@ macro_rules! guides {
 }
 
 guides! {
+    add_a_server: 2,
     back_up_a_volume: 0,
     canary: 0,
     change_a_count: 0,
