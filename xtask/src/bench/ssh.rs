@@ -67,6 +67,34 @@ END
     for host in $HOSTS; do ssh -F ssh_config -S "$host" -MNf "$host"; done
 "#;
 
+/// The keys of the group that runs that application.
+const APP_GROUP: &str = "boot.source = 'app'\nboot.command = ['sh', 'start.sh']\n\
+    boot.install = { command = 'sh install.sh', inputs = ['install.sh', 'requirements.txt'], creates = '.venv' }\n\
+    policy.update.observation = '0s'\n";
+
+/// Fills the install up to 20,000 files, and gives the application a Django project with assets.
+const ADD_SETUP: &str = r#"
+    sed -i '$d' app/install.sh
+    cat >>app/install.sh <<'END'
+until [ "$(find .venv -type f | wc -l)" -ge 20000 ]; do
+    mkdir .venv/library-$((n += 1))
+    head -c 2500000 /dev/urandom | split -b 10000 - .venv/library-$n/
+done
+END
+    echo 'INSTALLED_APPS = ["django.contrib." + name for name in "admin auth contenttypes staticfiles".split()]
+STATIC_URL, STATIC_ROOT = "/static/", "static"' >app/settings.py
+    echo '.venv/bin/python -m django collectstatic --settings settings --noinput' >app/setup.sh
+    for host in $HOSTS; do cp -r app "home-$host/app"; (cd "home-$host/app"; sh install.sh); done
+"#;
+
+/// Like [`PEER_DEPLOY`] for one host, with the setup before the restart.
+const PEER_SETUP: &str = r#"
+    rsync -az --delete --exclude /.venv --exclude /static -e "ssh -F ssh_config -S $HOSTS" \
+        app/ "$HOSTS:$PWD/home-$HOSTS/app/"
+    ssh -n -F ssh_config -S "$HOSTS" "$HOSTS" \
+        'cd ~/app && sh setup.sh && { kill $(cat ../pid); setsid sh start.sh </dev/null >/dev/null 2>&1 & echo $! >../pid; }'
+"#;
+
 const CHANGE_APP: &str = ": >started; date +%s%N | tee began >>app/1/aa";
 
 /// Copies the changes to all hosts at once, and restarts the process of each.
@@ -80,7 +108,7 @@ const PEER_DEPLOY: &str = r#"
 
 /// Waits for the new nodes, and notes the nanoseconds until the first of them started.
 const TIME_DEPLOY: &str = r#"
-    until [ "$(wc -l <started)" -ge 3 ]; do [ $((tries += 1)) -lt 100 ]; sleep 0.1; done
+    until [ "$(wc -l <started)" -ge "$(echo "$HOSTS" | wc -w)" ]; do [ $((tries += 1)) -lt 100 ]; sleep 0.1; done
     echo $(($(sort -n started | head -n 1) - $(cat began))) >took
 "#;
 
@@ -90,6 +118,7 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
     if rig::is_isolated() {
         return match name {
             "deploy" => compare_deploys(&binary),
+            "setup" => compare_setups(&binary),
             "outputs" => super::outputs::fetch(&binary),
             "inputs" => super::outputs::send(&binary),
             "move" => super::volume_move::compare(&binary),
@@ -199,15 +228,13 @@ fn compare_starts(binary: &Path) -> Result<()> {
 
 /// Both programs use connections that are open already.
 fn compare_deploys(binary: &Path) -> Result<()> {
-    let group = "count = 3\nboot.source = 'app'\nboot.command = ['sh', 'start.sh']\n\
-                 boot.install = { command = 'sh install.sh', inputs = ['install.sh', 'requirements.txt'], creates = '.venv' }\n\
-                 policy.update.observation = '0s'\n";
-    let (rig, up) = (Rig::start(binary, 3, group)?, levelhead("up -d"));
+    let group = format!("{APP_GROUP}count = 3\n");
+    let (rig, up) = (Rig::start(binary, 3, &group)?, levelhead("up -d"));
     rig.sh(WRITE_APP)?;
     rig.time_deploy(&up).context("the install needs `xtask/tools.sh install`")?;
     let first = rig.megabytes_on_host()?;
     rig.time_deploy(PEER_DEPLOY).context("the peer needs `rsync`")?;
-    let early = deploy_row(&rig, "The first deploys", &up)?;
+    let early = deploy_row(&rig, "The first deploys", &up, PEER_DEPLOY)?;
     Shell::print("| Deploys | MB on a host | Ratio to the first |\n|---|---|---|")?;
     for deploy in ROUNDS + 2..=100 {
         rig.time_deploy(&up)?;
@@ -216,17 +243,33 @@ fn compare_deploys(binary: &Path) -> Result<()> {
             Shell::print(&format!("| {deploy} | {used:.1} | {:.2} |", used / first))?;
         }
     }
-    let late = deploy_row(&rig, "After 100 deploys", &up)?;
+    let late = deploy_row(&rig, "After 100 deploys", &up, PEER_DEPLOY)?;
     rig.sh(&levelhead("down"))?;
     Shell::print("| Case | Levelhead, s | `rsync` and `ssh` | Ratio |\n|---|---|---|---|")?;
     Shell::print(&format!("{early}\n{late}"))
 }
 
-fn deploy_row(rig: &Rig<'_>, case: &str, up: &str) -> Result<String> {
+/// One host, because the setups of several would compete for the cores.
+fn compare_setups(binary: &Path) -> Result<()> {
+    let group = format!("{APP_GROUP}boot.setup = 'sh setup.sh'\n");
+    let rig = Rig::start(binary, 1, &group)?;
+    let up = levelhead("up -d");
+    rig.sh(&format!("{WRITE_APP}{ADD_SETUP}"))
+        .context("the install needs `xtask/tools.sh install`")?;
+    rig.time_deploy(&up)?;
+    rig.time_deploy(PEER_SETUP).context("the peer needs `rsync`")?;
+
+    let row = deploy_row(&rig, "A deploy with a setup", &up, PEER_SETUP)?;
+    rig.sh(&levelhead("down"))?;
+    Shell::print("| Case | Levelhead, s | `rsync` and `ssh` | Ratio |\n|---|---|---|---|")?;
+    Shell::print(&row)
+}
+
+fn deploy_row(rig: &Rig<'_>, case: &str, up: &str, peer: &str) -> Result<String> {
     let mut ours = Vec::new();
     let mut theirs = Vec::new();
     for _ in 0..ROUNDS {
-        theirs.push(rig.time_deploy(PEER_DEPLOY)?);
+        theirs.push(rig.time_deploy(peer)?);
         ours.push(rig.time_deploy(up)?);
     }
     let [ours, theirs] = [ours, theirs].map(median);
