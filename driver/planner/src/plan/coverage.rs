@@ -34,7 +34,7 @@ pub(super) struct NewSecrets {
     /// The id of their set.
     pub(super) set: String,
     /// Those that get another value, or their first one.
-    changed: BTreeSet<SecretRef>,
+    pub(super) changed: BTreeSet<SecretRef>,
 }
 
 impl NewSecrets {

@@ -335,6 +335,10 @@ impl PlanJob {
         if self.rights == Rights::ReadOnly {
             unchecked.extend(secrets.narrow_to(&self.base));
         }
+        // The server gets these once the plan is confirmed, and they are checked then.
+        if let Some(new) = &self.new_secrets {
+            secrets.leave_out(&new.changed);
+        }
         secrets.check(&self.secrets)?;
         let not_checked = unchecked.iter().map(ToString::to_string).collect();
         let demand = demanded.as_ref().map(guardrails::demand_view);

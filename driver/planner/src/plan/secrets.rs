@@ -10,7 +10,7 @@ use checkpoint::model::recovered::Recovered;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_secret::{Missing, Secrets, credential, written};
 use reconciler_core::{
-    desired::{BootSpec, ClusterShape},
+    desired::{BootSpec, ClusterShape, SecretRef},
     effect::{ActionKind, CommandKind},
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord},
@@ -78,6 +78,12 @@ impl SecretNeeds {
             need.slots.insert(step.slot.clone());
         }
         Self(all.into_values().collect())
+    }
+
+    pub(super) fn leave_out(&mut self, references: &BTreeSet<SecretRef>) {
+        for need in &mut self.0 {
+            need.boot.secret_env.retain(|_, reference| !references.contains(reference));
+        }
     }
 
     /// Keeps only the references that `live` has too, and returns the others.
