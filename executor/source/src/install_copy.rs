@@ -365,8 +365,9 @@ mod tests {
             "chmod -R a-w deps",
             "rm -r deps; mkdir deps; echo new >deps/only",
         ];
-        for further in ["", "touch deps/pyvenv.cfg"] {
-            for setup in setups {
+        // The old release of a virtual environment has one link in place of many.
+        for (further, count) in [("", setups.len()), ("touch deps/pyvenv.cfg", 2)] {
+            for setup in &setups[..count] {
                 let machine = Machine::installed(further);
                 machine.deploy("old", "true").unwrap();
                 let installed = machine.content("old");

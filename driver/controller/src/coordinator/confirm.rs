@@ -129,12 +129,12 @@ impl Controller {
         match approval {
             Approval::Needs(missing) => Ok(Confirming::Needs(Box::new(missing))),
             Approval::Prepare { target, machines, checks, instead } => {
-                let (release, commit) = self.begin_release((&change.edit, source), &target, now)?;
                 if let Err(error) =
                     self.state().providers.setup_values().note(self.shape(), &machines)
                 {
                     tracing::warn!(%error, "cannot record which secrets the setups get");
                 }
+                let (release, commit) = self.begin_release((&change.edit, source), &target, now)?;
                 Ok(Confirming::Preparing(Box::new(Preparing {
                     release,
                     commit,
