@@ -378,12 +378,19 @@ fn trim(releases: &mut Releases, live: &ClusterShape) {
     let mut needed: BTreeSet<_> =
         releases.baseline().iter().map(|kept| kept.release).collect_tree();
     let mut replaced = 0;
+    let mut replaced_deploy = 0;
     for release in &releases.list {
         if release.number >= first || (release.is_plain_deploy() && release.number >= first_plain) {
             needed.insert(replaced);
             // The last good release outlasts any number of failures.
             needed.extend(release.parent);
             needed.extend(release.groups.values().filter_map(|step| step.parent));
+        }
+        if release.is_plain_deploy() {
+            if release.number >= first_plain {
+                needed.insert(replaced_deploy);
+            }
+            replaced_deploy = release.number;
         }
         replaced = release.number;
     }

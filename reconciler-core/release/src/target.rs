@@ -87,14 +87,17 @@ fn to_number(
     }
     releases.get(number).ok_or(NoRollback::Unknown(number))?;
 
-    if wants_everything && let Some(kept) = whole_shape(live, number) {
+    // The shapes of restarts and changes of `env` are dropped early. The next one has the same code.
+    let (_, later) = releases.split_after(number);
+    let refreshes = later.iter().take_while(|release| release.refresh.is_some());
+    let mut alike = [number].into_iter().chain(refreshes.map(|release| release.number));
+    if wants_everything && let Some(kept) = alike.find_map(|number| whole_shape(live, number)) {
         return Ok(everything(live, kept, u64::ne));
     }
 
     let mut rollback = Rollback { release: number, ..Rollback::default() };
     for group in live.groups().filter(|group| groups.is_empty() || groups.contains(&group.group)) {
         let name = &group.group;
-        let (_, later) = releases.split_after(number);
         if let Some(next) = later.iter().find_map(|release| release.groups.get(name)) {
             add(&mut rollback, live, name, next.from.and(Some(number)));
         }

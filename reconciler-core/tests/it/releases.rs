@@ -307,6 +307,15 @@ fn five_deploys_can_be_undone_and_fifty_releases_are_listed() {
     assert_eq!(run.roll_back("", Some(55)).unwrap(), "1551");
 }
 
+#[test]
+fn changes_of_variables_do_not_push_out_a_deploy() {
+    let mut run = Run::new();
+    (1..=6).for_each(|number| run.set_variable(&format!("V{number}")));
+    run.deploy("web", "8");
+    assert_eq!(run.roll_back("", Some(1)).unwrap(), "111");
+    assert_eq!(web_of(&run.0).boot.env["V6"], "new");
+}
+
 /// `file` as a driver reloads it.
 fn reloaded(file: &ClusterShape) -> ClusterShape {
     let mut origin = file.origin().clone();

@@ -5,6 +5,7 @@ mod event_data;
 mod history;
 mod memory;
 mod reader;
+mod releases;
 mod resources;
 mod run_record;
 mod size;

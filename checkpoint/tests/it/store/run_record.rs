@@ -48,7 +48,7 @@ fn checksum(parts: &[&[u8]]) -> i64 {
     (state ^ (state >> 32)).cast_signed()
 }
 
-fn database(dir: &Path) -> Connection {
+pub(super) fn database(dir: &Path) -> Connection {
     Connection::open(dir.join("journal.db")).unwrap()
 }
 

@@ -21,9 +21,9 @@ pids() { pgrep -fx 'sleep 600'; }
 running() { for pid in $(pids); do tr '\0' '\n' <"/proc/$pid/environ"; done | sed -n 's/^VERSION=//p' | sort | paste -sd ' '; }
 results() { levelhead history --json | jq -c '.releases | map([.number, .kind, .result])'; }
 
-# The versions that each rollback would bring.
+# The versions that each rollback would bring. For the failed release 4, `strict` in 0.1.4 took those of another.
 targets() {
-    for arguments in '' web worker 'web --to 2' '--to '{1..9}; do
+    for arguments in '' web worker 'web --to 2' '--to '{1,2,3,5,6,7,8,9}; do
         # shellcheck disable=SC2086 # none or several words
         echo "$arguments: $(levelhead rollback $arguments --dry-run 2>/dev/null | grep -oE -- '-> "?(web-|worker-|bad)[0-9]*' | tr -d '"' | sort -u | xargs)"
     done
