@@ -394,6 +394,7 @@ fn trim(releases: &mut Releases, live: &ClusterShape) {
         }
         replaced = release.number;
     }
+    needed.insert(replaced_deploy);
     releases.shapes.retain(|kept| needed.contains(&kept.release));
 
     let kept = releases.shapes.iter().flat_map(|kept| kept.shape.groups());

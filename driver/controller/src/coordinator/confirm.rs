@@ -182,12 +182,16 @@ impl Controller {
         let target = self.cluster.take_history(target).unwrap_or_else(|| target.clone());
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
         self.desired.note_options(change, &old, &mut commit);
+        let (from, to) = (old.generation, target.generation);
+        if from != to {
+            let text = format!("change {to} by {}, plan {}", source.who, plan.hash.short());
+            self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
+        }
         self.record_release((edit, source), &old, (is_prepared, Some(&stage)), &mut commit);
         self.begin_probations_without_update(&old, now);
         if source.face != Frontend::Driver {
             self.await_listings(edit, &old, now);
         }
-        let (from, to) = (old.generation, target.generation);
         let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
         let had_failed_moves = self.forget_failed_moves(edit);
         let changes = !plan.is_empty()
@@ -197,10 +201,6 @@ impl Controller {
             || has_new_values;
         if from != to || changes || matches!(edit, Edit::Recover { .. }) {
             commit.used_plan = Some(self.planner.consume(plan.hash));
-        }
-        if from != to {
-            let text = format!("change {to} by {}, plan {}", source.who, plan.hash.short());
-            self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         }
         self.recorder.notifications.add_edit(edit, &source.who, now);
         for fact in self.state().recovery_facts(edit) {
