@@ -288,7 +288,8 @@ fn results_after(
         let is_replaced = new.group(name).is_some_and(|next| next.revision != group.revision);
 
         if is_replaced && deploy.kind != Kind::Deploy {
-            let undone = undone_releases(observed, [releases, listed], name);
+            let source = deploy.rollback.and_then(|rollback| rollback.groups.get(name)).copied();
+            let undone = undone_releases(observed, [releases, listed], name, source);
             ends.extend(undone.into_iter().map(|number| (number, given_up)));
         }
         if observed.result_of(last).is_some() {
@@ -311,6 +312,12 @@ fn results_after(
 
     if let Some(rollback) = deploy.rollback.filter(|_| deploy.restores_everything()) {
         let later = releases.split_after(rollback.release).1.iter();
+
+        // A group that has moved to another provider keeps its code.
+        let staying = rollback.groups.keys().filter(|name| new.group(name).is_some());
+        let kept: Vec<_> = staying.map(|name| listed.code_of(name)).collect();
+        let later =
+            later.filter(|release| rollback.reverses_update || !kept.contains(&release.number));
         let deploys = later.filter(|release| release.is_plain_deploy());
         ends.extend(deploys.map(|release| (release.number, given_up)));
     }
@@ -327,11 +334,13 @@ fn results_after(
     results
 }
 
-/// The deploys that `group` loses in the rollback from `old` to `new`.
+/// The deploys that `group` loses in the rollback from `old` to `new`. It returns to release `source`,
+/// or without one only leaves its open update.
 fn undone_releases(
     observed: &ClusterState,
     [old, new]: [&Releases; 2],
     group: &GroupId,
+    source: Option<u64>,
 ) -> Vec<u64> {
     let Some((_, back)) = new.last_of(group) else { return Vec::new() };
     let code = old.code_of(group);
@@ -345,11 +354,17 @@ fn undone_releases(
             .collect();
     }
 
-    // A secret that has been accepted stays in any rollback.
+    // A secret that has been accepted stays in any rollback, and so do all variables if the code of
+    // another group goes back.
+    let mut steps = new.list.last().into_iter().flat_map(|rollback| &rollback.groups);
+    let keeps_code =
+        steps.all(|(name, step)| step.from.is_some() && step.code == old.code_of(name));
     let later = old.split_after(back.brought_by).1.iter().filter(|release| {
         let Some(step) = release.groups.get(group) else { return false };
-        let has_only_secrets = step.variables == Some(BootEdit::default());
-        release.refresh.is_some() && !(has_only_secrets && observed.result_of(release).is_some())
+        let is_reverted = keeps_code
+            && source.is_some_and(|source| source < release.number)
+            && step.variables != Some(BootEdit::default());
+        release.refresh.is_some() && (is_reverted || observed.result_of(release).is_none())
     });
     later.map(|release| release.number).collect()
 }

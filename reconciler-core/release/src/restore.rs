@@ -124,15 +124,18 @@ fn with_later_variables(
     let releases = &live.origin().releases;
     let mut specs = Vec::new();
 
+    // If no group gets other code, the person can only mean to undo those changes.
+    let mut groups = rollback.groups.iter();
+    let keeps_code = groups
+        .all(|(name, number)| releases.code_of(name) == releases.code_at(name, *number))
+        && target.groups().all(|group| live.group(&group.group).is_some());
+
     for group in target.groups() {
         let name = &group.group;
         let number = rollback.groups.get(name).copied().unwrap_or(rollback.release);
-        if let Some(present) = live.group(name) {
-            // With the same code, the person can only mean to undo those changes.
-            let has_same_code = releases.code_of(name) == releases.code_at(name, number);
-            if has_same_code || present.revision == group.revision {
-                continue;
-            }
+        if live.group(name).is_some_and(|present| keeps_code || present.revision == group.revision)
+        {
+            continue;
         }
 
         let mut spec = NodeSpec::clone(&group.spec);

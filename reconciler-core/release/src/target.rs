@@ -3,7 +3,8 @@
 use alloc::vec::Vec;
 
 use super::{
-    Course, KeptShape, Kind, NoRollback, Outcome, Refresh, Release, Rollback, Scope, runs_at_deploy,
+    BootEdit, Course, KeptShape, Kind, NoRollback, Outcome, Refresh, Release, Rollback, Scope,
+    runs_at_deploy,
 };
 use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
 
@@ -92,7 +93,16 @@ fn to_number(
     let refreshes = later.iter().take_while(|release| release.refresh.is_some());
     let mut alike = [number].into_iter().chain(refreshes.map(|release| release.number));
     if wants_everything && let Some(kept) = alike.find_map(|number| whole_shape(live, number)) {
-        return Ok(everything(live, kept, u64::ne));
+        let mut rollback = everything(live, kept, u64::ne);
+
+        // The groups of an `env set` have the same code, but maybe other variables.
+        let since = releases.list.iter().skip_while(|release| release.number != number);
+        for (name, step) in since.flat_map(|release| &release.groups) {
+            if step.variables.as_ref().is_some_and(|edit| *edit != BootEdit::default()) {
+                rollback.groups.insert(name.clone(), number);
+            }
+        }
+        return Ok(rollback);
     }
 
     let mut rollback = Rollback { release: number, ..Rollback::default() };

@@ -93,7 +93,8 @@ impl Releases {
 
         // The reversal of an update asks for no release.
         let latest = present.values().map(|step| step.brought_by).max();
-        let mut candidates = link.target.into_iter().chain(latest);
+        let before_last = self.list.last().and_then(|last| last.parent);
+        let mut candidates = link.target.into_iter().chain(before_last).chain(latest);
         self.known_as(candidates.find(|number| self.has_all(*number, &present, link.live))?)
     }
 
