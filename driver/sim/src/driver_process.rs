@@ -20,7 +20,7 @@ use tokio::sync::{
 
 use super::{
     bugs::{catalog::Bug, defects::Defect, provider::faulty},
-    invariants::{registry, traffic},
+    invariants::{deploys::oracle, registry, traffic},
     scenario::{
         event::Event,
         fleet::{PARALLELISM, RUN, digest, run_name},
@@ -226,6 +226,7 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
     if !driver.first_round_over() || driver.is_paused() || sim.recovery.awaits_up || !has_hosts {
         sim.truth.hindered_at = now;
     }
+    oracle::read_reports(sim, number, driver);
     registry::check(sim, &Event::Stepped { process: number, driver });
     if sim.broken.is_some() {
         // A spinning driver would keep the simulation from ending.

@@ -17,6 +17,7 @@ use super::catalog::Bug;
 use crate::world::{
     config::CRON,
     hosts::{HOSTS, OWN},
+    training::TRAIN,
 };
 
 /// Declares each defect with the invariant that it violates. `by` names a [`Bug`] that injects it.
@@ -276,6 +277,18 @@ defects! {
     OutageUnreported => "problems-reported-once",
     /// The journal never writes the result of a release.
     ResultsUnwritten => "results-final",
+    /// `env set` leaves out a group.
+    VariableDropped => "release-is-as-asked",
+    /// A plain rollback is read as one to the first release.
+    RollbackTooFar => "rollback-is-exact",
+    /// The file's `deploy.strict` is not read.
+    StrictIgnored => "rollback-is-exact",
+    /// `history` says that each rollback has returned to the first release.
+    NumberMisreported => "numbers-are-true",
+    /// A provider does not report that a new workload has crashed.
+    CrashUnreported => "results-are-true",
+    /// A new driver has the trials of a `matrix` in the order of the file.
+    TrialsReordered => "trials-keep-slots",
     /// A new driver loses the dependencies between groups that are restarting.
     OrderForgotten => "restarts-in-order" by GatesForgotten,
 
@@ -367,6 +380,13 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
             }
         }
         row.shape = Arc::new(row.shape.with_origin(origin));
+    }
+    if let Some(row) = recovered.shape.as_mut().filter(|_| defect == Some(Defect::TrialsReordered))
+    {
+        let train = TRAIN.parse().expect("a valid group name");
+        let mut settings = row.shape.settings(&train).cloned().unwrap_or_default();
+        settings.trials.sort_by(|one, other| other.values.cmp(&one.values));
+        row.shape = Arc::new(row.shape.as_ref().clone().with_settings(&train, settings));
     }
     if let Some(row) = recovered.shape.as_mut().filter(|_| defect == Some(Defect::MarksForgotten)) {
         let own = OWN.parse().expect("a valid provider name");

@@ -64,7 +64,13 @@ impl Training {
     }
 }
 
-pub(super) const INVARIANTS: [Invariant; 5] = [
+pub(super) const INVARIANTS: [Invariant; 6] = [
+    invariant(
+        "trials-keep-slots",
+        "jobs",
+        "while its code stays, each trial of a `matrix` has one slot, and always the same",
+        trials_keep_slots,
+    ),
     invariant(
         "sweeps-hold",
         "jobs",
@@ -96,6 +102,25 @@ pub(super) const INVARIANTS: [Invariant; 5] = [
         trials_take_turns,
     ),
 ];
+
+fn trials_keep_slots(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some((old, row)) = written.shape.zip(written.commit.shape.as_ref()) else { return Ok(()) };
+    let Some(job) = old.groups().find(|group| group.group.as_str() == TRAIN) else { return Ok(()) };
+    let before = old.trials(&job.group);
+    let after = row.shape.trials(&job.group);
+    let has_same_code = row.shape.group(&job.group).is_some_and(|new| new.revision == job.revision);
+    if !has_same_code || after.is_empty() {
+        return Ok(());
+    }
+
+    sim.coverage.count_if(before != after);
+    let distinct: BTreeSet<_> = after.iter().map(|trial| &trial.values).collect();
+    let has_moved = before.iter().zip(after).any(|(old, new)| old.values != new.values);
+    unless(has_moved || after.len() < before.len() || distinct.len() < after.len(), || {
+        format!("the trials {before:?} have become {after:?}")
+    })
+}
 
 /// No scenario changes only the machine of the job, or asks to resume.
 fn own_checkpoints(sim: &Simulation, event: &Event<'_>) -> CheckResult {

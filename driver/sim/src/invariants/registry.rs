@@ -484,6 +484,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::jobs::INVARIANTS,
     &super::lanes::INVARIANTS,
     &super::deploys::proof::INVARIANTS,
+    &super::deploys::numbers::INVARIANTS,
     &super::handovers::INVARIANTS,
     &super::outages::standing_orders::INVARIANTS,
 ];

@@ -49,6 +49,11 @@ pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckRes
         let name = &group.group;
         let runs = group.policy.kind == GroupKind::Job && group.count > 0 && name.as_str() != CRON;
         unless(runs, || format!("the rollback runs the job {name} again"))?;
+
+        // Old code with a later variable is a new revision. `rollback-is-exact` covers that.
+        if sim.truth.oracle.has_set_variable() {
+            continue;
+        }
         let has_it = |release: &BTreeMap<_, _>| release.get(name) == Some(&group.revision);
         let numbers = row.shape.origin().releases.list.iter().map(|release| release.number);
         let mut allowed =

@@ -100,6 +100,7 @@ pub(crate) struct Truth {
     /// The shape that each release has replaced, by the number of that release.
     pub(crate) replaced: BTreeMap<u64, ClusterShape>,
     pub(crate) training: super::jobs::Training,
+    pub(crate) oracle: super::deploys::oracle::Oracle,
     /// When each group got its first lease since it last had a count of zero.
     pub(crate) first_lease: BTreeMap<GroupId, u64>,
     /// When the count, the revision or the power of each group last changed.
@@ -362,6 +363,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     }
     super::handovers::wrote(sim, written);
     super::deploys::proof::wrote(sim, written);
+    super::deploys::oracle::wrote(sim, written);
     super::jobs::note_finished(sim);
     super::outages::problems::count_reports(sim, written);
     fired(sim, written);
@@ -369,6 +371,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         reshaped(sim, written, &row.shape);
         if !revised(written.shape, &row.shape).is_empty()
             || rejects_release(written.shape, &row.shape)
+            || is_strict_release(sim, written.shape, &row.shape)
         {
             let last = row.shape.origin().releases.list.last();
             sim.truth
@@ -436,6 +439,14 @@ fn rejects_release(old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
             })
 }
 
+/// With `strict`, a change of groups, routes or schedules alone is a release too.
+fn is_strict_release(sim: &Simulation, old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
+    let releases = &new.origin().releases;
+    sim.setup().is_some_and(|setup| setup.strict)
+        && old.is_some_and(|old| old.origin().releases.list.len() < releases.list.len())
+        && releases.list.last().is_some_and(|last| last.reshapes)
+}
+
 /// The groups of `new` that have another revision than in `old`.
 pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> Vec<&'a GroupId> {
     let before = |name| Some(old?.group(name)?.revision);
@@ -477,7 +488,10 @@ fn is_rollback(sim: &Simulation, written: &Written<'_>) -> bool {
         written.commit.shape.as_ref().is_some_and(|row| row.source == ShapeSource::Cli);
     by_operator
         && commands_of(sim, written).any(|command| {
-            matches!(command, Command::Restore(_) | Command::Plain(Input::Rollback(_)))
+            matches!(
+                command,
+                Command::Restore(_) | Command::RestoreGroup(_) | Command::Plain(Input::Rollback(_))
+            )
         })
 }
 

@@ -15,10 +15,14 @@ use crate::world::{
 };
 
 impl Script {
-    /// Generates the script for a seed. Odd seeds take turns between a plot and just their scenario.
+    /// Generates the script for a seed. Odd seeds take turns between a plot and just their scenario,
+    /// and a few are a series of releases.
     pub fn generate(seed: u64) -> Self {
         if seed % 4 == 1 {
             return super::plots::generate(seed);
+        }
+        if seed % 16 == 3 {
+            return super::releases::series(seed);
         }
         let mut script = Self::from(generate(seed));
         if seed % 2 == 1 {
@@ -60,7 +64,10 @@ impl Script {
         move_volume(&setup, groups, inputs, &mut script.actions, &mut Rng::new(seed, "moves"));
         interrupt_observation(&mut setup, groups, inputs, &mut Rng::new(seed, "observation"));
         spoil_listings(groups, inputs, &mut Rng::new(seed, "listings"));
+        super::releases::add_matrix(&mut setup, inputs, &mut Rng::new(seed, "matrix"));
         inputs.sort_by_key(|timed| timed.at);
+        let rng = &mut Rng::new(seed, "commands");
+        super::releases::add(&mut setup, &script.scenario, &mut script.actions, rng);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
     }

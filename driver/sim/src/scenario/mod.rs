@@ -6,6 +6,7 @@ pub(crate) mod fleet;
 pub(crate) mod generate;
 pub(crate) mod model;
 mod plots;
+mod releases;
 pub(crate) mod rng;
 pub(crate) mod script;
 pub(crate) mod shrink;

@@ -358,8 +358,10 @@ fn trials(plot: &mut Plot) {
     plot.wait(0..5).exit("train-1", 0);
     plot.wait(30..40).input(Input::Stop("train-2".to_owned()));
     plot.wait(50..90).input(Input::Start("train-2".to_owned()));
-    plot.wait(10..20).input(Input::Scale(TRAIN.to_owned(), 1));
-    plot.wait(20..30).input(Input::Scale(TRAIN.to_owned(), 3));
+    plot.setup.matrix = plot.script.scenario.seed / 4 / PLOTS.len() as u64 % 2 == 1;
+    let resize = if plot.setup.matrix { Input::File } else { Input::Scale };
+    plot.wait(10..20).input(resize(TRAIN.to_owned(), 1));
+    plot.wait(20..30).input(resize(TRAIN.to_owned(), 3));
     plot.wait(40..60).deploy(&[TRAIN], 1);
     for _ in 0..40 {
         plot.wait(5..10).exit("train-0", 1);

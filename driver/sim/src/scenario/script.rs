@@ -48,6 +48,8 @@ pub struct Setup {
     pub training: Option<(String, u32)>,
     /// Its `at_once`, which it has in place of `together`.
     pub at_once: Option<u32>,
+    /// True if it has a `matrix` in place of its count.
+    pub matrix: bool,
     /// Its `release_after`, in seconds.
     pub release_after: Option<u64>,
     /// Its `idle_limit`, in seconds.
@@ -80,6 +82,11 @@ pub struct Setup {
     pub shipped: Option<String>,
     /// Sets `deploy.atomic`.
     pub atomic: bool,
+    /// Sets `deploy.strict`.
+    pub strict: bool,
+    /// A revision, or a value of the run's variable, with which a workload exits at once. With this,
+    /// nothing else may make a node fail.
+    pub crashing: Option<u32>,
     /// The provider that serves domains itself.
     pub cluster: Option<String>,
     /// A group that calls the service of the site.
@@ -177,6 +184,8 @@ pub enum Action {
     Load(Option<u32>),
     /// All calls of one kind to rented machines fail for this many milliseconds.
     MachinesFail(MachineCall, u64),
+    /// A group gets this revision in the file, or is left out. A running driver does not notice that.
+    Edit(String, Option<u32>),
     /// An operator gives a command.
     Command(Command),
 }
@@ -231,6 +240,12 @@ pub enum Command {
     ClearExpiry,
     /// `rollback`, with the number of `--to`.
     Restore(Option<u64>),
+    /// `rollback GROUP`.
+    RestoreGroup(String),
+    /// `restart --rolling GROUP`.
+    RollingRestart(String),
+    /// `env set`, or `env unset`, of the variable that all services read.
+    SetVariable(Option<u32>),
     /// Asks a job for a run.
     Run(String),
 }

@@ -1,6 +1,10 @@
 //! The config file of a script with a [`Setup`], and the factories of the providers that it declares.
 
-use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    sync::Arc,
+};
 
 use driver_config::{Inputs, Source};
 use driver_sections::{ProviderDecl, ProviderRegistry};
@@ -46,11 +50,18 @@ pub(crate) const RETIRING: u32 = 2;
 /// The last minute in which it fires, counted from [`FIRST_MINUTE`].
 pub(crate) const LAST_CRON_MINUTE: u64 = 4;
 
+/// The variable of `env set`.
+pub(crate) const VARIABLE: &str = "MODE";
+
 /// The content of the file, as an operator edits it.
 pub(crate) struct ConfigFile {
     pub(crate) setup: Setup,
     /// Each group with its revision.
     pub(crate) groups: Vec<(Group, u32)>,
+    /// The groups among them that the file leaves out.
+    absent: BTreeSet<String>,
+    /// The run's value of [`VARIABLE`].
+    pub(crate) variable: Option<u32>,
     pub(crate) registry: ProviderRegistry,
     /// The providers of the first valid content. No edit changes them.
     pub(crate) providers: BTreeMap<ProviderName, ProviderDecl>,
@@ -90,6 +101,8 @@ impl ConfigFile {
                 .chain(&train)
                 .map(|group| (group.clone(), 0))
                 .collect(),
+            absent: BTreeSet::new(),
+            variable: None,
             registry: ProviderRegistry::new(["strict", RENTED, OWN].map(factory)),
             providers: BTreeMap::new(),
             defect,
@@ -102,6 +115,22 @@ impl ConfigFile {
 
     pub(crate) fn group_mut(&mut self, name: &str) -> Option<&mut (Group, u32)> {
         self.groups.iter_mut().find(|(group, _)| group.name == name)
+    }
+
+    pub(crate) fn declared(&self) -> impl Iterator<Item = &(Group, u32)> {
+        self.groups.iter().filter(|(group, _)| !self.absent.contains(&group.name))
+    }
+
+    /// Gives a group another revision, or without one leaves it out.
+    pub(crate) fn revise(&mut self, name: &str, revision: Option<u32>) {
+        let Some(new) = revision else {
+            self.absent.insert(name.to_owned());
+            return;
+        };
+        self.absent.remove(name);
+        if let Some((_, revision)) = self.group_mut(name) {
+            *revision = new;
+        }
     }
 
     /// Gives each group the revision that it has in `live`, if the file can say that.
@@ -183,8 +212,11 @@ impl ConfigFile {
         if self.setup.atomic && self.defect != Some(Defect::AtomicIgnored) {
             lines.push("deploy.atomic = true".to_owned());
         }
+        if self.setup.strict && self.defect != Some(Defect::StrictIgnored) {
+            lines.push("deploy.strict = true".to_owned());
+        }
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
-        lines.extend(self.groups.iter().map(|(group, revision)| self.group_text(group, *revision)));
+        lines.extend(self.declared().map(|(group, revision)| self.group_text(group, *revision)));
         lines.extend(
             self.setup.site.as_deref().map(|site| super::gateways::tables(site, &self.edits())),
         );
@@ -214,8 +246,10 @@ impl ConfigFile {
     fn group_text(&self, group: &Group, revision: u32) -> String {
         let (Group { name, count, provider, surge, .. }, setup) = (group, &self.setup);
         let kind = if group.kind == GroupKind::Job { "job" } else { "service" };
+        let size =
+            if name == TRAIN { training::size(setup, *count) } else { format!("count = {count}") };
         let mut text = format!(
-            "[group.{name}]\ncount = {count}\nkind = '{kind}'\n\
+            "[group.{name}]\n{size}\nkind = '{kind}'\n\
              boot.command = ['serve', '--revision={revision}']\n\
              policy.stable = '5s'\npolicy.update.max_surge = {surge}\n"
         );
@@ -268,6 +302,9 @@ impl ConfigFile {
             && setup.caller.as_ref() == Some(name)
         {
             add(&format!("boot.env.SITE = '{{service:{site}}}'"));
+        }
+        if let Some(value) = self.variable.filter(|_| group.kind == GroupKind::Service) {
+            add(&format!("boot.env.{VARIABLE} = '{value}'"));
         }
         if setup.supply {
             add(&format!("shape.image = '{}'", image(revision)));

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Defect,
-    invariants::{history::Call, registry, truth},
+    invariants::{deploys::oracle::Content, history::Call, registry, truth},
     scenario::{
         event::Event,
         model::{CrashPoint, EffectFault},
@@ -146,6 +146,7 @@ impl SharedSim {
                 truth::applied(sim, &call, new);
                 registry::check(sim, &Event::Applied { call: &call, new });
                 sim.history.applied(&call);
+                crash_if_bad(sim, &call);
             }
             sim.dies_at(CrashPoint::AfterEffect, call.process);
             done
@@ -185,6 +186,19 @@ impl SharedSim {
             sim.truth.update(attempt, |life| life.was_misreported = true);
             truth::count_spend(sim);
         });
+    }
+}
+
+/// Ends a workload that was just started with code or a variable that does not work.
+fn crash_if_bad(sim: &mut Simulation, call: &Call) {
+    if call.kind != CommandKind::StartBootstrap || sim.defect == Some(Defect::CrashUnreported) {
+        return;
+    }
+    let life = sim.truth.lives.get(&call.attempt.uuid);
+    if let Some(lease) = &call.lease
+        && life.is_some_and(|life| Content::of(&life.spec).crashes(sim))
+    {
+        sim.exit(lease, 1);
     }
 }
 

@@ -130,6 +130,7 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
             let until = sim.now().saturating_add(*length);
             sim.machines.failing_until.insert(*call, until);
         }
+        Action::Edit(name, revision) => sim.edit_config(|config| config.revise(name, *revision)),
         Action::Command(command) => return sim.command(command.clone()),
     }
     sim.record_activity();

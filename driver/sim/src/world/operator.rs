@@ -12,14 +12,16 @@ use driver_protocol::{
     data_task::{DataCall, DataProgress},
 };
 use reconciler_core::{
+    desired::GroupKind,
     id::{GroupId, PlanHash},
     plan::DeleteVolumes,
+    release::{BootEdit, VariablesEdit},
 };
 use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use crate::{
     bugs::defects::Defect,
-    invariants::{registry, truth},
+    invariants::{deploys::oracle, registry, truth},
     scenario::{
         event::Event,
         fleet,
@@ -27,6 +29,7 @@ use crate::{
         script::{Command, DataCommand},
     },
     simulation::{SharedSim, Simulation},
+    world::config::VARIABLE,
 };
 
 /// The maximum number of tries for a request whose plan is stale.
@@ -98,6 +101,8 @@ impl Operator {
                 Ok(Ok(accepted)) => {
                     self.shared.with(|sim| {
                         sim.history.promised = sim.history.promised.max(accepted.generation);
+                        sim.truth.oracle.returns_to =
+                            accepted.plan.and_then(|plan| plan.returns_to);
                         truth::confirmed(sim);
                         registry::check(sim, &Event::Confirmed);
                     });
@@ -239,6 +244,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Plain(input) | Command::Override(input) => edit(input, state)?,
         Command::OneOff(_) | Command::Interrupt | Command::Data(_) => return None,
         Command::Up => {
+            oracle::sent_file(sim);
             let shape = Box::new(super::recovery::as_sent(sim, sim.file.1.as_deref()?));
             Edit::File { shape, digest: fleet::digest(sim.file.0) }
         }
@@ -259,7 +265,15 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
                 abandon_data: false,
             })
         }
+        Command::Restore(None) if sim.defect == Some(Defect::RollbackTooFar) => {
+            Edit::Restore { groups: Vec::new(), to: Some(1) }
+        }
         Command::Restore(to) => Edit::Restore { groups: Vec::new(), to: *to },
+        Command::RestoreGroup(group) => {
+            Edit::Restore { groups: vec![group.parse().ok()?], to: None }
+        }
+        Command::RollingRestart(group) => Edit::RollingRestart { subjects: vec![group.clone()] },
+        Command::SetVariable(value) => set_variable(sim, *value, state),
         Command::ClearExpiry => Edit::ClearExpiry { groups: Vec::new(), reset: true },
         Command::Run(job) => Edit::Run { groups: vec![job.parse().ok()?] },
     });
@@ -276,8 +290,22 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         sim.attachments.whole.0.insert(host.clone(), now);
     }
     truth::sent(sim, command);
+    sim.truth.oracle.returns_to = None;
     sim.history.answers.requested_at = sim.now();
     Some(change)
+}
+
+/// The edit that a server makes of `env set` or `env unset`.
+fn set_variable(sim: &Simulation, value: Option<u32>, state: &Controller) -> Edit {
+    let mut edit = VariablesEdit::default();
+    edit.note.values.variables = Some(format!("variables-{}", sim.now()));
+
+    let services = state.shape().groups().filter(|group| group.policy.kind == GroupKind::Service);
+    for group in services.skip(usize::from(sim.defect == Some(Defect::VariableDropped))) {
+        let env = [(VARIABLE.to_owned(), value.map(|value| value.to_string()))].into();
+        edit.groups.insert(group.group.clone(), BootEdit { env, ..BootEdit::default() });
+    }
+    Edit::Variables(Box::new(edit))
 }
 
 /// Converts an input into an edit of the live shape. Returns `None` if it is not an edit.

@@ -11,7 +11,9 @@ use reconciler_core::{
 
 use super::resources::Resource;
 use crate::{
-    bugs::defects::Defect, invariants::history::History, scenario::script::Command,
+    bugs::defects::Defect,
+    invariants::{deploys::oracle::Oracle, history::History},
+    scenario::script::Command,
     simulation::Simulation,
 };
 
@@ -49,6 +51,7 @@ pub(crate) fn lose_server(sim: &mut Simulation) {
         disk = disk.restart().0;
     }
     sim.disk = disk;
+    sim.truth.oracle = Oracle::default();
     sim.truth.releases.truncate(sim.recovery.releases);
     let leases = || sim.resources.leases.values().filter(|lease| lease.runs());
     let is_alone = |lease: &Resource| leases().filter(|one| one.slot == lease.slot).count() == 1;

@@ -37,6 +37,14 @@ pub(crate) fn is_shared(setup: &Setup) -> bool {
     matches!(setup.training, Some((_, 3)))
 }
 
+/// The key that gives the job `count` nodes. A new value of a `matrix` comes before the others.
+pub(crate) fn size(setup: &Setup, count: u32) -> String {
+    if !setup.matrix || count == 0 {
+        return format!("count = {count}");
+    }
+    format!("matrix.SEED = {:?}", (0..count).rev().collect::<Vec<_>>())
+}
+
 pub(crate) fn keys(setup: &Setup, defect: Option<Defect>) -> String {
     let together = defect != Some(Defect::TogetherIgnored) && setup.at_once.is_none();
     let shared = together && is_shared(setup) && defect != Some(Defect::SharedIgnored);

@@ -9,6 +9,7 @@ mod lanes;
 mod outages;
 mod proof;
 mod recovery;
+mod releases;
 mod relocation;
 mod scripts;
 mod seeds;

@@ -2,4 +2,6 @@
 
 pub(super) mod application;
 pub(super) mod course;
+pub(super) mod numbers;
+pub(crate) mod oracle;
 pub(crate) mod proof;
