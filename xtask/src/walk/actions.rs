@@ -34,6 +34,10 @@ impl Site {
                 | Action::Rename { .. }
                 | Action::Rollback { .. }
                 | Action::RollbackTo { .. }
+                | Action::EnvSet
+                | Action::EnvSetBad
+                | Action::EnvUnset
+                | Action::RollbackEnv
         ) && self.is_healthy()?;
         self.may_mix_secrets |= self.loses_old_secrets(action);
         self.act(action)?;
@@ -82,17 +86,27 @@ impl Site {
                 self.project.is_atomic ^= true;
                 Ok(())
             }
+            Action::ToggleStrict => {
+                self.project.is_strict ^= true;
+                self.was_strict = true;
+                Ok(())
+            }
+            Action::EnvOnServer => {
+                self.project.has_env_on_server = true;
+                self.may_mix_secrets = true;
+                Ok(())
+            }
+            Action::Tune { role } => self.tune(role),
+            Action::EnvSet => self.set_variable(),
+            Action::EnvSetBad => self.set_bad_variable(),
+            Action::EnvUnset => self.unset_variable(),
+            Action::RollbackEnv => self.undo_variable(),
+            Action::Sweep { trials } => self.sweep(trials),
             Action::Revert => {
                 self.project.version = self.last_good;
                 self.try_up()
             }
-            Action::Save { role } => {
-                self.project.waits_for_up = false;
-                *self.project.edits.entry(role).or_default() += 1;
-                self.save()?;
-                thread::sleep(RELOAD_TIME);
-                Ok(())
-            }
+            Action::Save { role } => self.save_edit(role),
             Action::Rename { role } => {
                 toggle(&mut self.project.renamed, role);
                 self.try_up()
@@ -116,7 +130,7 @@ impl Site {
             }
             Action::Rollback { role: None } => self.try_change("rollback"),
             Action::Rollback { role } => self.try_on("rollback", role),
-            Action::RollbackTo { release } => self.try_change(&format!("rollback --to {release}")),
+            Action::RollbackTo { release } => self.roll_back_to(release),
             Action::Pause => self.try_on("update --pause", Some(Role::Web)),
             Action::Resume => self.try_on("resume", Some(Role::Web)),
             Action::Scale { role, count } => {
@@ -161,6 +175,14 @@ impl Site {
             return Ok(());
         }
         ended.or_break(Promise::Converges)
+    }
+
+    fn save_edit(&mut self, role: Role) -> Result<()> {
+        self.project.waits_for_up = false;
+        *self.project.edits.entry(role).or_default() += 1;
+        self.save()?;
+        thread::sleep(RELOAD_TIME);
+        Ok(())
     }
 
     fn detach(&mut self, fault: Fault) -> Result<()> {
@@ -263,7 +285,7 @@ impl Site {
         format!("up -d -m {}", self.project.version)
     }
 
-    fn timeout(&self) -> String {
+    pub(super) fn timeout(&self) -> String {
         format!("--timeout {}s", self.patience.as_secs())
     }
 
@@ -275,7 +297,12 @@ impl Site {
             Promise::Ships.within(self.patience, || self.runs_only_working_copy())?;
             if self.project.fault(self.project.version) == Fault::None {
                 self.last_good = self.project.version;
-                self.deployed_secret = self.project.version;
+                if !self.project.has_env_on_server {
+                    self.deployed_secret = self.project.version;
+                }
+            }
+            if self.project.has_env_on_server {
+                self.check_seeded_secret()?;
             }
         }
         Ok(ended)
@@ -295,13 +322,8 @@ impl Site {
         self.change(line).map(drop)
     }
 
-    /// Runs a command that has a plan, and confirms it.
-    pub(super) fn change(&mut self, line: &str) -> Result<Ended> {
-        self.command(&format!("{line} --yes {}", self.timeout()))
-    }
-
     /// Runs a command, and tries its suggestions as far as that changes nothing.
-    fn command(&mut self, line: &str) -> Result<Ended> {
+    pub(super) fn command(&mut self, line: &str) -> Result<Ended> {
         let ended = self.client.run(line)?;
         let text = ended.text();
         // Outside an update, no deadline ends the wait for a node that never listens.

@@ -7,6 +7,7 @@ export WALK_SLOT="$2" WALK_VERSION="$version"
 # A suggested `logs --previous` exits with 65 if the node has printed nothing.
 echo "starting $role"
 [ "$role" != migrate ] || trap 'echo "migration $version was interrupted"; exit 1' TERM
+[ "$role $WALK_MODE" != "web bad" ] || fault=web
 case $fault in
 "$role")
     echo "$role is broken in version $version" >&2

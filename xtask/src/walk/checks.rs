@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::{
     machines::Place,
     processes::{self, Node, Process},
-    project::{Fault, Role, Version},
+    project::{FIRST_WEB_PORT, Fault, Role, Version},
     promise::{Check, Promise},
     reports::{Driver, History, Status},
     site::Site,
@@ -45,7 +45,19 @@ impl Site {
                 || (fault == Fault::Migrate && !self.ungated.contains(&version));
             Promise::Gated.require(!is_barred, format!("{node:?} runs, but {fault:?} fails"))?;
         }
-        Promise::Truthful.within(self.patience, || self.reports_are_true())
+        Promise::Truthful.within(self.patience, || self.reports_are_true())?;
+
+        if !history.is_open() && !self.machines.is_partitioned {
+            Promise::KeepsVariable.within(self.patience, || self.has_variable())?;
+        }
+        for node in processes::nodes()? {
+            if let Some(number) = node.release
+                && let Check::Fails(why) = self.oracle.compare(number, &[node])
+            {
+                return Err(Promise::NamesWhatRuns.broken(format!("LEVELHEAD_RELEASE: {why}")));
+            }
+        }
+        Ok(())
     }
 
     fn reports_are_true(&self) -> Result<Check> {
@@ -77,16 +89,26 @@ impl Site {
                 return Ok(Check::Fails(format!("{node:?} has an old address of the database")));
             }
         }
-        Ok(Check::Holds)
+        Ok(history.serving().map_or(Check::Holds, |number| self.oracle.compare(number, &nodes)))
     }
 
     pub(super) fn driver(&self) -> Result<Option<Driver>> {
         Ok(self.client.query::<Status>("status")?.driver)
     }
 
-    /// The version that a visitor gets.
+    /// The version that a visitor gets. A strict rollback may have restored an earlier port.
     fn served(&self) -> Result<Option<Version>> {
-        let page = self.machines.get(self.project.web_port, "/release")?.unwrap_or_default();
+        let oldest = if self.was_strict { FIRST_WEB_PORT } else { self.project.web_port };
+        for port in (oldest..=self.project.web_port).rev() {
+            if let Some(version) = self.served_at(port)? {
+                return Ok(Some(version));
+            }
+        }
+        Ok(None)
+    }
+
+    fn served_at(&self, port: u16) -> Result<Option<Version>> {
+        let page = self.machines.get(port, "/release")?.unwrap_or_default();
         Ok(page.split(' ').next().and_then(|version| version.parse().ok()))
     }
 
@@ -103,7 +125,7 @@ impl Site {
     }
 
     pub(super) fn serves_working_copy(&self) -> Result<Check> {
-        let served = self.served()?;
+        let served = self.served_at(self.project.web_port)?;
         let wanted = self.project.version;
         Ok(Check::that(served == Some(wanted), format!("visitors get {served:?}, not {wanted}")))
     }

@@ -2,18 +2,21 @@
 //! them from outside, by the process table and by what the site serves.
 //!
 //! `run` starts each sequence in namespaces of its own. There, `site` deploys the `project` on the
-//! `machines`, performs each `step` through `actions`, and applies the `checks`. A check that fails
-//! names a `promise`. `docs/reference/walk.md` says how to add an action or a promise.
+//! `machines`, performs each `step` through `actions`, and applies the `checks`. The `oracle` checks
+//! the numbers of releases. A check that fails names a `promise`.
+//! `docs/reference/walk.md` says how to add an action or a promise.
 
 mod actions;
 mod advice;
 mod checks;
 mod client;
 mod machines;
+mod oracle;
 mod outages;
 mod processes;
 mod project;
 mod promise;
+mod releases;
 mod reports;
 mod run;
 mod settings;

@@ -4,9 +4,11 @@ use anyhow::Result;
 
 use super::{
     machines::Host,
+    oracle::Oracle,
     processes,
     project::{Fault, Role},
     promise::{Check, Promise},
+    releases::Value,
     site::Site,
 };
 
@@ -45,6 +47,13 @@ impl Site {
         self.machines.set_partitioned(false)?;
         // A run that is down has no copies of its journal.
         self.deploy_good(false)?;
+        if host == Host::Driver {
+            // The run's variables are lost with its server, and the env file seeds it again.
+            self.unset_variable()?;
+            self.earlier_value = Value::Unknown;
+            self.seeded_secret = None;
+            self.oracle = Oracle::default();
+        }
         let database = processes::first_node(Role::Db)?.map(|node| node.pid);
         let lost = self.machines.address(host);
         self.machines.destroy(host)?;

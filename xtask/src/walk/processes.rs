@@ -9,7 +9,11 @@ use rustix::{
     process::{Pid, Signal, kill_process},
 };
 
-use super::project::{Role, TOKEN_PREFIX, Version};
+use super::{
+    oracle::Content,
+    project::{Role, TOKEN_PREFIX, Version},
+    releases::VARIABLE,
+};
 
 pub(super) struct Process {
     pub(super) pid: i32,
@@ -36,9 +40,19 @@ pub(super) struct Node {
     pub(super) database: Option<String>,
     /// The version whose secret it has.
     pub(super) secret: Option<Version>,
+    /// The number of edits of its group in the file.
+    edit: u32,
+    /// The value of `env set`.
+    pub(super) mode: Option<String>,
+    /// The release that it is told to be part of.
+    pub(super) release: Option<u64>,
 }
 
 impl Node {
+    pub(super) const fn content(&self) -> Content {
+        Content { version: self.version, edit: self.edit }
+    }
+
     pub(super) fn group(&self) -> &str {
         self.slot.rsplit_once('-').map_or(&self.slot, |(group, _index)| group)
     }
@@ -81,7 +95,17 @@ pub(super) fn nodes() -> Result<Vec<Node>> {
         let version = get("WALK_VERSION").and_then(|version| version.parse().ok());
         let secret =
             get("WALK_TOKEN").and_then(|token| token.strip_prefix(TOKEN_PREFIX)?.parse().ok());
-        let node = Node { pid, role, slot, version, secret, database: get("WALK_DB") };
+        let node = Node {
+            pid,
+            role,
+            slot,
+            version,
+            secret,
+            database: get("WALK_DB"),
+            edit: get("EDIT").and_then(|edit| edit.parse().ok()).unwrap_or_default(),
+            mode: get(VARIABLE),
+            release: get("LEVELHEAD_RELEASE").and_then(|number| number.parse().ok()),
+        };
         by_attempt.entry(attempt).or_insert(node);
     }
     let mut nodes: Vec<Node> = by_attempt.into_values().collect();

@@ -1,7 +1,7 @@
 //! The user's checkout: a cluster file and an application, and the edits made to them so far.
 //!
 //! It has a database on a volume, a migration, a web group behind a service, a worker and a
-//! scheduled job.
+//! scheduled job. It may also get a job with a `matrix`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,10 @@ use std::{
 use anyhow::Result;
 use clap::ValueEnum;
 
-use super::machines::Machines;
+use super::{
+    machines::Machines,
+    oracle::{Content, Groups},
+};
 
 /// Notes in `rows` if another copy has the volume open.
 const DATABASE: &str = "cd {volume:data}; exec 9>lock; flock -n 9 || echo two writers >>rows; \
@@ -21,6 +24,10 @@ const DATABASE: &str = "cd {volume:data}; exec 9>lock; flock -n 9 || echo two wr
 /// Each version has a secret of its own: this and its number.
 pub(super) const TOKEN_PREFIX: &str = "secret-of-";
 
+/// Each trial adds its value to this file of the walk.
+pub(super) const TRIALS_FILE: &str = "trials";
+
+pub(super) const FIRST_WEB_PORT: u16 = 8000;
 pub(super) const DOMAIN: &str = "walk.test";
 pub(super) const INGRESS_PORT: u16 = 8800;
 
@@ -35,6 +42,7 @@ pub(super) enum Role {
     Web,
     Worker,
     Tick,
+    Sweep,
 }
 
 impl Role {
@@ -44,7 +52,7 @@ impl Role {
     }
 
     pub(super) const fn is_job(self) -> bool {
-        matches!(self, Self::Migrate | Self::Tick)
+        matches!(self, Self::Migrate | Self::Tick | Self::Sweep)
     }
 
     const fn count(self) -> u32 {
@@ -86,6 +94,7 @@ fn word(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "each is a separate key of the file")]
 pub(super) struct Project {
     pub(super) dir: PathBuf,
     uuid: String,
@@ -99,6 +108,11 @@ pub(super) struct Project {
     pub(super) edits: BTreeMap<Role, u32>,
     pub(super) has_canary: bool,
     pub(super) is_atomic: bool,
+    pub(super) is_strict: bool,
+    /// True with `deploy.env = "server"`.
+    pub(super) has_env_on_server: bool,
+    /// The number of values in the `matrix`.
+    pub(super) trials: u32,
     /// True if a driver must not apply the file when it is saved.
     pub(super) waits_for_up: bool,
     pub(super) route: Route,
@@ -115,13 +129,16 @@ impl Project {
             version: 0,
             faults: BTreeMap::new(),
             renamed: BTreeSet::new(),
-            absent: BTreeSet::new(),
+            absent: BTreeSet::from([Role::Sweep]),
             edits: BTreeMap::new(),
             has_canary: false,
             is_atomic: false,
+            is_strict: false,
+            has_env_on_server: false,
+            trials: 0,
             waits_for_up: false,
             route: Route::Absent,
-            web_port: 8000,
+            web_port: FIRST_WEB_PORT,
             db_port: 5000,
             port_name: "http",
         })
@@ -166,6 +183,17 @@ impl Project {
         slots
     }
 
+    /// The long-running groups, as `up` deploys them now.
+    pub(super) fn contents(&self) -> Groups {
+        let mut groups = Groups::new();
+        for role in self.roles().filter(|role| !role.is_job()) {
+            let version = (role != Role::Db).then_some(self.version);
+            let edit = self.edits.get(&role).copied().unwrap_or(0);
+            groups.insert(self.name(role), Content { version, edit });
+        }
+        groups
+    }
+
     /// Writes the application and the cluster file to `checkout`. Only the user's own gets the env file.
     pub(super) fn save(&self, checkout: &Path, machines: &Machines) -> Result<()> {
         if !checkout.join("app").exists() {
@@ -184,6 +212,8 @@ impl Project {
              env_file = '.env'
              {confirm}
              deploy.atomic = {atomic}
+             deploy.strict = {strict}
+             {env}
              {machines}
              [template.base]
              provider = '{provider}'
@@ -198,10 +228,12 @@ impl Project {
             uuid = self.uuid,
             confirm = if self.waits_for_up { "confirm = 'manual'" } else { "" },
             atomic = self.is_atomic,
+            strict = self.is_strict,
+            env = if self.has_env_on_server { "deploy.env = 'server'" } else { "" },
             machines = machines.tables(),
             provider = machines.provider(),
         )];
-        tables.extend(self.roles().map(|role| self.group(role)));
+        tables.extend(self.roles().map(|role| self.group(role, machines)));
         for (role, port) in [(Role::Db, self.db_port), (Role::Web, self.web_port)] {
             let group = self.name(role);
             tables.push(format!("[service.{}]\ngroup = '{group}'\nlisten = {port}\n", word(&role)));
@@ -220,13 +252,19 @@ impl Project {
         Ok(fs::rename(next, checkout.join("cluster.toml"))?)
     }
 
-    fn group(&self, role: Role) -> String {
+    fn group(&self, role: Role, machines: &Machines) -> String {
+        // A new value of the `matrix` comes before the others.
+        let size = if role == Role::Sweep {
+            format!("matrix.SEED = {:?}", (0..self.trials).rev().collect::<Vec<_>>())
+        } else {
+            format!("count = {}", role.count())
+        };
         let mut lines = vec![
             format!("[group.{}]", self.name(role)),
-            format!("count = {}", role.count()),
+            size,
             format!("boot.env.EDIT = {}", self.edits.get(&role).unwrap_or(&0)),
         ];
-        if role != Role::Db {
+        if !matches!(role, Role::Db | Role::Sweep) {
             let port = if role == Role::Web { " {port}" } else { "" };
             lines.push("extends = 'app'".to_owned());
             lines.push(format!("boot.command = 'sh app.sh {} {{slot}}{port}'", word(&role)));
@@ -247,6 +285,12 @@ impl Project {
             Role::Web => self.web_keys(),
             Role::Worker => "policy.update.observation = '1s'".to_owned(),
             Role::Tick => "kind = 'job'\nschedule = '*/5 * * * * *'".to_owned(),
+            Role::Sweep => format!(
+                "extends = 'base'
+                 kind = 'job'
+                 boot.command = ['sh', '-c', 'echo $SEED >>{}']",
+                machines.dir.join(TRIALS_FILE).display()
+            ),
         });
         lines.join("\n")
     }

@@ -34,6 +34,16 @@ pub(super) enum Promise {
     SecretsBelong,
     /// A checkout with an old, empty or missing env file neither undoes nor erases a value.
     KeepsValues,
+    /// The nodes have the value of the last `env set` that succeeded, until `rollback --env` undoes that.
+    KeepsVariable,
+    /// A release that a command, `history` or `LEVELHEAD_RELEASE` names has what runs.
+    NamesWhatRuns,
+    /// A rollback restores exactly the right release, and with `strict` also its groups.
+    RollsBackExactly,
+    /// The result in `history` is what has happened to the release.
+    ResultsAreTrue,
+    /// An edit of a `matrix` runs each new trial once, and no other.
+    TrialsRunOnce,
     /// A deploy that fails takes no login from the old code.
     KeepsLogin,
     /// With `atomic`, a deploy that fails leaves the routes and the groups as they were.

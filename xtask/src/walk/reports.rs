@@ -37,6 +37,8 @@ struct Release {
     message: Option<String>,
     author: String,
     result: String,
+    #[serde(default)]
+    serving: bool,
     preparation: Option<serde_json::Value>,
     groups: Vec<Change>,
 }
@@ -47,10 +49,32 @@ struct Change {
     group: String,
     from: Option<String>,
     to: Option<String>,
+    /// For a rollback, a release that had the code.
+    restores: Option<u64>,
     current: bool,
 }
 
 impl History {
+    pub(super) fn newest(&self) -> u64 {
+        self.releases.iter().map(|release| release.number).max().unwrap_or(0)
+    }
+
+    /// True if a release has not ended yet.
+    pub(super) fn is_open(&self) -> bool {
+        let open = ["in-progress", "paused", "held"];
+        self.releases.iter().any(|release| open.contains(&release.result.as_str()))
+    }
+
+    pub(super) fn result_of(&self, number: u64) -> Option<&str> {
+        let release = self.releases.iter().find(|release| release.number == number)?;
+        Some(&release.result)
+    }
+
+    /// The release that is said to serve.
+    pub(super) fn serving(&self) -> Option<u64> {
+        self.releases.iter().find(|release| release.serving).map(|release| release.number)
+    }
+
     pub(super) fn is_preparing(&self) -> bool {
         self.releases
             .iter()
@@ -76,24 +100,32 @@ impl History {
 
     /// The version that `group` is said to run.
     ///
-    /// A deploy has its version as its message. A rollback returns to a known revision, and any
+    /// A deploy has its version as its message. A rollback names the release that it returns to, and any
     /// other release keeps the code of the revision before it.
     pub(super) fn version_of(&self, group: &str) -> Option<Version> {
         let mut releases: Vec<&Release> = self.releases.iter().collect();
         releases.sort_by_key(|release| release.number);
         let mut by_revision = BTreeMap::new();
+        let mut by_number = BTreeMap::new();
+        let mut latest = None;
         let mut current = None;
         for release in releases {
             let deployed = release.message.as_ref().and_then(|message| message.parse().ok());
             for change in release.groups.iter().filter(|change| change.group == group) {
                 let before = by_revision.get(&change.from).copied();
-                if let Some(version) = deployed.or(before) {
+                let restored =
+                    change.restores.and_then(|number| by_number.get(&number).copied()?);
+                if let Some(version) = deployed.or(restored).or(before) {
                     by_revision.entry(&change.to).or_insert(version);
                 }
+                if release.preparation.is_none() {
+                    latest = by_revision.get(&change.to).copied();
+                }
                 if change.current {
-                    current = by_revision.get(&change.to).copied();
+                    current = latest;
                 }
             }
+            by_number.insert(release.number, latest);
         }
         current
     }

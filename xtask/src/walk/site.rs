@@ -9,9 +9,11 @@ use super::{
     checks,
     client::Client,
     machines::{Machines, Place},
+    oracle::Oracle,
     processes,
     project::{Fault, Project, Role, Version},
     promise::{Broken, Promise},
+    releases::Value,
     step::Sequence,
 };
 use crate::shell::Shell;
@@ -37,6 +39,14 @@ pub(super) struct Site {
     pub(super) may_mix_secrets: bool,
     /// The releases that `history` has called failed.
     pub(super) failed: BTreeSet<u64>,
+    pub(super) oracle: Oracle,
+    /// True once the file has had `deploy.strict`.
+    pub(super) was_strict: bool,
+    /// The value of `env set`, and the one that `rollback --env` returns to.
+    pub(super) value: Value,
+    pub(super) earlier_value: Value,
+    /// The version whose secret the run has kept since it has `deploy.env = "server"`.
+    pub(super) seeded_secret: Option<Version>,
     /// The changes that the last command suggested.
     pub(super) advice: Vec<Advice>,
 }
@@ -63,6 +73,11 @@ impl Site {
             advice: Vec::new(),
             may_mix_secrets: false,
             failed: BTreeSet::new(),
+            oracle: Oracle::default(),
+            was_strict: false,
+            value: Value::Unset,
+            earlier_value: Value::Unknown,
+            seeded_secret: None,
         })
     }
 
@@ -104,8 +119,8 @@ impl Site {
         Promise::Converges.within(self.patience, || self.runs_declared_slots())?;
         Promise::Ships.within(self.patience, || self.serves_working_copy())?;
         for node in processes::nodes()? {
-            Promise::Ships
-                .require(node.secret == node.version, format!("{node:?} has an old secret"))?;
+            let is_current = node.secret == node.version || self.project.has_env_on_server;
+            Promise::Ships.require(is_current, format!("{node:?} has an old secret"))?;
         }
         self.check_invariants()
     }

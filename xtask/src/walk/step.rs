@@ -21,6 +21,9 @@ const PATTERNS: &[(usize, &str)] = &[
     (12, "interrupt:ctrl-c|kill|kill-driver:none|none|web|migrate|slow-setup:..1000|..4000"),
     (8, "race:none|slow-setup|slow-migrate|migrate|web:..2000"),
     (20, "toggle-atomic"),
+    (12, "toggle-strict"),
+    (6, "tune:web|worker"),
+    (4, "sweep:1|2|3"),
     (8, "edit:open|login|login:same:none"),
     (
         20,
@@ -55,7 +58,25 @@ const PATTERNS_ON_HOSTS: &[(usize, &str)] = &[
     (10, "power-cut:driver|database|spare"),
     (8, "full-disk:driver|database|spare"),
     (6, "lose-host:driver|spare"),
+    (20, "env-set|env-set|env-set-bad|env-unset|rollback-env"),
+    (6, "env-on-server"),
 ];
+
+/// A wrong number shows only after several releases in a row, so every third seed has only these.
+const RELEASE_PATTERNS: &[(usize, &str)] = &[
+    (8, "tune:web|worker"),
+    (3, "deploy"),
+    (3, "bad:web|worker|migrate"),
+    (2, "edit:absent:toggle-worker|rename-worker:none"),
+    (8, "rollback"),
+    (2, "rollback:web|worker"),
+    (2, "rollback-to:1|2|3|4"),
+    (2, "rolling:web|worker"),
+    (1, "sweep:1|2|3"),
+    (4, "toggle-strict|toggle-atomic"),
+];
+const RELEASE_PATTERNS_ON_HOSTS: &[(usize, &str)] =
+    &[(12, "env-set|env-set|env-set-bad|env-unset|rollback-env"), (1, "env-on-server")];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Parser)]
 #[command(name = "STEP", no_binary_name = true, about = "Join a step and its arguments with `:`")]
@@ -74,6 +95,22 @@ pub(super) enum Action {
     Race { fault: Fault, millis: u64 },
     /// Turn `deploy.atomic` on or off for the next deploy
     ToggleAtomic,
+    /// Turn `deploy.strict` on or off for the next deploy
+    ToggleStrict,
+    /// Set `deploy.env = "server"` for all further deploys; only on hosts
+    EnvOnServer,
+    /// Deploy an edit of one group, without new code
+    Tune { role: Role },
+    /// Give a variable a new value; only on hosts
+    EnvSet,
+    /// Give it a value with which the web server fails; only on hosts
+    EnvSetBad,
+    /// Remove that variable; only on hosts
+    EnvUnset,
+    /// Undo the last change of that variable; only on hosts
+    RollbackEnv,
+    /// Deploy a job whose `matrix` has this many values
+    Sweep { trials: u32 },
     /// Deploy good code from another checkout; only on hosts
     From { checkout: Checkout },
     /// Deploy code together with edits of the route and the groups
@@ -171,9 +208,14 @@ pub(super) struct Sequence {
 
 impl Sequence {
     pub(super) fn of_seed(seed: u64, length: usize, place: Place) -> Result<Self> {
-        let more = if place == Place::Hosts { PATTERNS_ON_HOSTS } else { &[] };
+        let (anywhere, on_hosts) = if seed % 3 == 2 {
+            (RELEASE_PATTERNS, RELEASE_PATTERNS_ON_HOSTS)
+        } else {
+            (PATTERNS, PATTERNS_ON_HOSTS)
+        };
+        let more = if place == Place::Hosts { on_hosts } else { &[] };
         let mut patterns = Vec::new();
-        for (weight, pattern) in PATTERNS.iter().chain(more) {
+        for (weight, pattern) in anywhere.iter().chain(more) {
             patterns.extend(std::iter::repeat_n(*pattern, *weight));
         }
         let mut random = fastrand::Rng::with_seed(seed);
