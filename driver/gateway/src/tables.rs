@@ -18,6 +18,7 @@ use reconciler_core::{
     observed::{
         answers::Reading,
         gateways::{GatewayFact, Health},
+        pages::Finding,
     },
     redact::output_line,
     tree::CollectTree as _,
@@ -204,13 +205,13 @@ fn readings(hub: &Hub, machine: &Machine) -> BTreeMap<GroupId, Reading> {
             report.figures.get(name.as_str()).map(|own| (service.group.clone(), own.clone())),
         );
     }
-    for (group, mut answers) in all {
+    for (group, sent) in all {
+        let mut answers = sent.figures;
         let update = answers.judging.update;
-        if !answers.paths.is_empty() && secrets.withheld(&group).is_some() {
-            answers.paths.clear();
-        }
-        for path in answers.paths.values_mut() {
-            *path = output_line(&secrets.cleaned(path));
+        for Finding { path, .. } in &mut answers.findings {
+            // A secret that the driver cannot read cannot be hidden either.
+            let is_withheld = secrets.withheld(&group).is_some();
+            *path = if is_withheld { String::new() } else { output_line(&secrets.cleaned(path)) };
         }
         let empty = Reading { asked_at: *asked_at, update, services: Vec::new() };
         readings.entry(group).or_insert(empty).services.push(answers);

@@ -188,7 +188,6 @@ impl Site {
 
     fn judge(&self, group: &mut Table) {
         group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
-        group.set("policy.update.judge_for", self.has_domains().then(|| Value::text("15m")));
     }
 
     pub(super) fn probe(&self, group: &mut Table) {

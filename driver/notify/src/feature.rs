@@ -9,10 +9,13 @@ use checkpoint::{
 use driver_controller::snapshot::published::Snapshot;
 use driver_event_loop::{EventLoop, context::Context, feature::Feature};
 use driver_mailbox::message::Message;
+use driver_operations::notifications::Notification;
 use driver_protocol::DriftView;
 use reconciler_core::{
+    desired::{ClusterShape, NotifyEvent},
     drift::{DriftKind, Repair, Severity},
     problem::is_isolated,
+    release::migrations,
 };
 use tokio::task::JoinSet;
 
@@ -101,8 +104,9 @@ impl Feature for Alerts {
 
     /// Journals the notifications in the commit that has their events.
     fn submitting(&self, cx: &mut Context, commit: &Commit) -> Option<ResourceWrite> {
-        let found = cx.controller.recorder.notifications.take();
+        let mut found = cx.controller.recorder.notifications.take();
         let settings = cx.controller.shape().run_settings().notify.as_ref()?;
+        name_migrations(&mut found, cx.controller.shape());
 
         let state = cx.features.get_mut::<Notifications>();
         let documents = state.outbox.documents(found, settings, cx.controller.fence());
@@ -148,6 +152,19 @@ impl Notifications {
             way_out: None,
         };
         self.problems.iter().map(warning).collect()
+    }
+}
+
+/// A migration is often called `release`, and "release-0 finished" alone would read like a deploy.
+fn name_migrations(notifications: &mut [Notification], shape: &ClusterShape) {
+    for one in notifications {
+        if matches!(one.event, NotifyEvent::JobFinished | NotifyEvent::JobFailed)
+            && let Some(job) = &one.group
+            && migrations(shape, |_| true).contains(job)
+            && let Some((release, _)) = shape.origin().releases.last_of(job)
+        {
+            one.detail = Some(format!("the migration of release {}", release.number));
+        }
     }
 }
 

@@ -115,6 +115,7 @@ mod tests {
             group: None,
             hold: None,
             problem: None,
+            detail: None,
             message,
         }
     }

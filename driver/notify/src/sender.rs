@@ -7,6 +7,7 @@ use executor_secret::Secrets;
 use executor_util::{task::spawn_blocking, user_command::UserCommand};
 use reconciler_core::{
     desired::{NotifyEvent, Webhook},
+    hold::HoldCode,
     id::{RunName, Uuid},
     problem::ProblemKind,
 };
@@ -66,9 +67,10 @@ impl Sender {
                     one.problem.unwrap_or(ProblemKind::Other).predicate()
                 }
             };
-            let code = one.hold.map(|code| format!(" ({})", code.as_str())).unwrap_or_default();
+            let detail = one.hold.map(HoldCode::as_str).or(one.detail.as_deref());
+            let detail = detail.map(|detail| format!(" ({detail})")).unwrap_or_default();
             let prefix = if one.event == NotifyEvent::Resolved { "resolved: " } else { "" };
-            format!("{prefix}{} {what}{code}", one.subject)
+            format!("{prefix}{} {what}{detail}", one.subject)
         };
         let rest = events.len().checked_sub(NAMED_MAX).filter(|rest| *rest > 0);
         let named = events.iter().take(NAMED_MAX).map(describe);

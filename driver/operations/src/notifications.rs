@@ -26,6 +26,9 @@ pub struct Notification {
     pub hold: Option<HoldCode>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<ProblemKind>,
+    /// The release and the reason in names, numbers and fixed words, for the line that people read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
     /// The reason, redacted. It may contain a node's output, as no other field does.
     pub message: String,
 }
@@ -57,6 +60,7 @@ impl Notifications {
             group,
             hold: None,
             problem: None,
+            detail: None,
             message,
         });
     }
@@ -66,6 +70,16 @@ impl Notifications {
         if let Some(added) = self.0.last_mut() {
             added.subject.clone_from(&problem.subject);
             added.problem = Some(problem.kind);
+            if event == NotifyEvent::Problem && problem.kind == ProblemKind::ReleaseFailing {
+                added.detail = Some(added.message.clone());
+            }
+        }
+    }
+
+    /// Gives the rollbacks that the driver has just started their `cause`.
+    pub fn explain_rollbacks(&mut self, cause: &str) {
+        for rollback in self.0.iter_mut().filter(|one| one.event == NotifyEvent::Rollback) {
+            rollback.detail = Some(cause.to_owned());
         }
     }
 
@@ -147,6 +161,7 @@ impl Notifications {
                     group,
                     hold,
                     problem: None,
+                    detail: None,
                     message,
                 });
             }

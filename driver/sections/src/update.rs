@@ -61,13 +61,6 @@ pub(crate) fn read(
     let observation = section.duration("observation", out);
     let is_judged = section.raw("max_errors").is_some();
     let usual = if is_judged { JUDGED_OBSERVATION } else { default.observation };
-    if is_judged
-        && section.raw("judge_for").is_none()
-        && let Some(At { value: Millis::ZERO, span }) = &observation
-    {
-        let message = "`max_errors` sees hardly any request if `observation` is zero";
-        out.warn(Diagnostic::new(span.clone(), message).hint("remove `observation` for 5s"));
-    }
     let observation = Setting::new("observation", observation.as_ref(), usual);
     if observation.value >= deadline.value && deadline.value.get() > 0 {
         let message = "`progress_deadline` must be longer than `observation`";

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{net::TcpStream, time::timeout};
 
 use crate::{
-    http::{bodies::discard, front_page::AGENT},
+    http::{bodies::discard, checks::AGENT},
     protocol::{FrontRequest, Ingress, Member, Reply, Rule},
     state::Stored,
     tls,

@@ -28,6 +28,7 @@ mod node_stream;
 mod outlet;
 mod peer;
 pub mod protocol;
+mod released;
 mod running;
 mod server;
 mod share;

@@ -17,9 +17,9 @@ use executor_proxy::{
 use reconciler_model::{
     id::{Fence, GroupId, PlanHash, RevisionDigest, Uuid},
     observed::{
-        answers::{Answers, Update},
+        answers::Update,
         gateways::DomainCheck,
-        pages::{Backend, Figures, Judging},
+        pages::{Backend, Judging},
     },
     run_record::Expulsions,
     time::Timestamp,
@@ -27,8 +27,10 @@ use reconciler_model::{
 };
 use serde::{Deserialize, Serialize};
 
+pub use crate::released::{Answers, SentFigures};
+
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
-pub(crate) const LEVEL: u32 = 7;
+pub(crate) const LEVEL: u32 = 8;
 /// The control socket, in the gateway's directory.
 pub(crate) const SOCKET: &str = executor_proxy::daemon::SOCKET;
 /// The name that it has until its gateway has taken over.
@@ -255,11 +257,11 @@ pub struct Report {
     /// By service.
     pub counts: BTreeMap<String, Counts>,
     /// Those of each service whose update is judged.
-    pub figures: BTreeMap<String, Figures>,
+    pub figures: BTreeMap<String, SentFigures>,
     /// The same for a driver of release 0.1.3.
     pub answers: BTreeMap<String, Answers>,
     /// The figures of applications behind a service.
-    pub backend_figures: Vec<(GroupId, Figures)>,
+    pub backend_figures: Vec<(GroupId, SentFigures)>,
     /// The number of connections at which the file descriptors have run out, if they did recently.
     pub shortage: Option<usize>,
 }

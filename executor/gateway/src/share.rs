@@ -8,7 +8,6 @@ use executor_proxy::{
 };
 use reconciler_model::{
     id::{GroupId, Uuid},
-    observed::{answers::Answers, pages::Figures},
     run_record::Expulsions,
     tree::CollectTree as _,
 };
@@ -22,12 +21,12 @@ use tokio::{
 use crate::{
     http::{
         access::{AccessLog, Counters},
-        front_page,
+        checks,
         revisions::Revisions,
         upstream::Idle,
     },
     peer::Peer,
-    protocol::{Entry, Member, Pem},
+    protocol::{Answers, Entry, Member, Pem, SentFigures},
     tls::{Identity, certified_key},
 };
 
@@ -139,7 +138,7 @@ impl Share {
                 .tunnel
                 .replace_with(&tunnel_table(entry.tunnels.get(name), table.wait_ms), |_| None);
             if let Some(round) = check {
-                traffic.spawn(front_page::check(Arc::downgrade(&service), round));
+                traffic.spawn(checks::front_page(Arc::downgrade(&service), round));
             }
             (name.clone(), service)
         };
@@ -206,14 +205,14 @@ impl Share {
             .collect_tree()
     }
 
-    pub(crate) fn figures(&self) -> BTreeMap<String, Figures> {
+    pub(crate) fn figures(&self) -> BTreeMap<String, SentFigures> {
         let services = self.services.iter();
         services
             .filter_map(|(name, service)| Some((name.clone(), service.revisions.figures()?)))
             .collect_tree()
     }
 
-    pub(crate) fn backend_figures(&self) -> Vec<(GroupId, Figures)> {
+    pub(crate) fn backend_figures(&self) -> Vec<(GroupId, SentFigures)> {
         self.services.values().flat_map(|service| service.revisions.backend_figures()).collect()
     }
 

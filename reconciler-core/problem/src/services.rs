@@ -1,17 +1,26 @@
 //! Finds the service groups that have no ready node because something has failed, or that fail their visitors.
 
-use alloc::{format, string::String};
+use alloc::{
+    format,
+    string::{String, ToString as _},
+};
+use core::fmt::Display;
 
 use super::{ProblemKind, survey::Survey};
 use crate::{
-    desired::{GroupKind, ProbeKind},
-    id::GroupId,
+    desired::{
+        GroupKind, ProbeKind, RunNodeGroupSpec,
+        settings::releases::{Kind, Refresh},
+    },
+    id::{GroupId, RevisionDigest},
     observed::{NodeRecord, ProbeVerdict, conditions::CRASHES_MAX},
     reconcile::{ErrorComparison, ErrorVerdict, serving_without_ssh},
     time::Millis,
 };
 
 const CRASH_WINDOW: Millis = Millis::from_secs(3_600);
+/// The time after a release in which crashes are blamed on it, and for which each one counts.
+const SOON: Millis = Millis::from_secs(30 * 60);
 const START_MAX: Millis = Millis::from_secs(5 * 60);
 
 impl Survey<'_> {
@@ -56,38 +65,98 @@ impl Survey<'_> {
     }
 
     pub(super) fn add_failing_releases(&mut self) {
-        let origin = self.desired.origin();
-        for (name, probation) in
-            self.observed.run_record().probations.iter().filter(|_| !origin.down)
-        {
-            let errors = ErrorComparison::of(self.observed, self.desired, name);
-            let (None, Some(errors)) = (self.observed.rollout(name), errors) else {
+        for group in self.desired.groups() {
+            let name = &group.group;
+            let probation = self.observed.run_record().probations.get(name);
+            // The end of the next update decides.
+            if self.observed.rollout(name).is_some() {
                 self.keep(ProblemKind::ReleaseFailing, name.as_str());
                 continue;
-            };
-            if errors.is_problem() {
-                let good = origin.releases.list.iter().rfind(|release| {
-                    release.groups.get(name).is_some_and(|step| step.to == probation.prior)
-                });
-                let remedy = match (origin.releases.last_of(name), good) {
-                    (Some((last, _)), _) if last.refresh.is_some() => {
-                        "check the variables and secrets that have changed".into()
-                    }
-                    (Some((_, step)), Some(good)) if step.from != Some(probation.prior) => {
-                        format!("deploy a fix, or run `levelhead rollback --to {}`", good.number)
-                    }
-                    _ => "deploy a fix, or run `levelhead rollback`".into(),
-                };
-                self.add(
-                    ProblemKind::ReleaseFailing,
-                    name.as_str(),
-                    Some(name),
-                    &format!("{errors}; {remedy}"),
-                );
-            } else if errors.verdict == ErrorVerdict::Suspect || errors.new.requests == 0 {
-                self.keep(ProblemKind::ReleaseFailing, name.as_str());
             }
+
+            let errors =
+                probation.and_then(|_| ErrorComparison::of(self.observed, self.desired, name));
+            let message = match errors {
+                Some(errors) if errors.verdict == ErrorVerdict::Worse => {
+                    self.blame(name, &errors, probation.map(|probation| probation.prior))
+                }
+                _ if self.dies_since_release(group) => {
+                    let logs =
+                        format!("its nodes keep dying, see `levelhead logs {name} --previous`");
+                    self.blame(name, &logs, None)
+                }
+                Some(errors)
+                    if errors.verdict == ErrorVerdict::Suspect || errors.new.requests == 0 =>
+                {
+                    self.keep(ProblemKind::ReleaseFailing, name.as_str());
+                    continue;
+                }
+                Some(_) | None => continue,
+            };
+            self.add(ProblemKind::ReleaseFailing, name.as_str(), Some(name), &message);
         }
+    }
+
+    /// True if a node has died twice soon after a deploy, or is on hold for that. An update watches its
+    /// nodes only for seconds, and a worker may load for longer before it needs a bad value.
+    fn dies_since_release(&self, group: &RunNodeGroupSpec) -> bool {
+        let name = &group.group;
+        let Some((release, step)) = self.desired.origin().releases.last_of(name) else {
+            return false;
+        };
+        let is_reported = self.reported(ProblemKind::ReleaseFailing, name.as_str()).is_some();
+        let is_soon = is_reported || self.now.since(release.at) < SOON;
+        let is_undoable = release.kind == Kind::Deploy && step.from.is_some();
+        if group.policy.kind != GroupKind::Service || !is_soon || !is_undoable {
+            return false;
+        }
+
+        let nodes = self.observed.group(name).into_iter().flat_map(|seen| seen.records());
+        nodes.filter(|node| node.revision == group.revision).any(|node| {
+            // A lost host and a stopped node say nothing about the release.
+            if node.outage().is_some() || group.power.is_off(node.slot.index) {
+                return false;
+            }
+            let crashes = self.observed.conditions().crashes.get(&node.slot);
+            let times = crashes.iter().filter(|known| known.revision == group.revision);
+            let recent =
+                times.flat_map(|known| &known.times).filter(|at| self.now.since(**at) < SOON);
+
+            let in_a_row = node.backoff.failures;
+            let is_down = in_a_row > 0 && (is_reported || node.hold.is_some());
+            is_down || in_a_row > 1 || recent.count() > 1
+        })
+    }
+
+    /// Names the last release of `group`, its `fault`, and the command that returns to the revision `good`.
+    /// An alert repeats this, so it has no output of a node and no path of a visitor.
+    fn blame(&self, group: &GroupId, fault: &dyn Display, good: Option<RevisionDigest>) -> String {
+        let releases = &self.desired.origin().releases;
+        let Some((last, step)) = releases.last_of(group) else { return fault.to_string() };
+        let earlier = releases
+            .list
+            .iter()
+            .rfind(|release| release.groups.get(group).is_some_and(|step| Some(step.to) == good));
+
+        let remedy = match (last.refresh, earlier) {
+            (Some(Refresh::Variables), _) => {
+                "correct the value, or run `levelhead rollback --env`".into()
+            }
+            (Some(Refresh::Restart), _) => {
+                "check the variables and secrets that have changed".into()
+            }
+            (None, Some(earlier)) if step.from != good => {
+                format!("deploy a fix, or run `levelhead rollback --to {}`", earlier.number)
+            }
+            // A plain rollback would undo the later release of another group.
+            (None, _)
+                if releases.list.last().is_some_and(|newest| newest.number != last.number) =>
+            {
+                format!("deploy a fix, or run `levelhead rollback {group}`")
+            }
+            (None, _) => "deploy a fix, or run `levelhead rollback`".into(),
+        };
+        format!("in release {}, {fault}; {remedy}", last.number)
     }
 
     fn serves(&self, group: &GroupId) -> bool {

@@ -53,7 +53,9 @@ pub use crate::desired::settings::{
 };
 
 use reconciler_placement as placement;
-pub use reconciler_rules::reconcile::deploy_jobs::{runs_at_deploy, stand_in};
+pub use reconciler_rules::reconcile::deploy_jobs::{
+    matching as migrations, runs_at_deploy, stand_in,
+};
 use reconciler_rules::reconcile::{self, deploy_jobs};
 use reconciler_spec::desired;
 use reconciler_state::{fold, observed, run_record, saga};

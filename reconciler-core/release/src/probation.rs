@@ -1,7 +1,8 @@
 //! Goes on judging an update after it has finished.
 //!
 //! On a quiet site, or with `sticky`, visitors meet the new nodes only after the old ones are gone. A
-//! release that then fails them is rolled back within `judge_for`, and is a problem otherwise.
+//! release that then fails them is a problem. With `judge_for` it is rolled back, if the gateway's own
+//! requests confirm the failure and no migration has run.
 
 use alloc::vec::Vec;
 
@@ -140,6 +141,7 @@ pub fn rolls_back_until(
     if !probation.may_roll_back || observed.rollout(group).is_some() {
         return None;
     }
+    judging(observed, desired, group).filter(|judging| judging.rechecks)?;
     undone_with(desired, group)?;
     Some(probation.ended_at.after(desired.settings(group)?.judge_for?))
 }
@@ -170,21 +172,21 @@ pub fn next_step(
     let Some(errors) = ErrorComparison::of(observed, desired, group) else {
         return Some(Step::End);
     };
-    if errors.verdict == ErrorVerdict::Worse
+    if errors.proven == ErrorVerdict::Worse
         && rolls_back_until(observed, desired, group) >= Some(now)
     {
         return Some(Step::RollBack { groups: undone_with(desired, group)?, errors });
     }
     let is_in_doubt = errors.verdict == ErrorVerdict::Suspect || errors.new.requests == 0;
-    let has_failed = errors.is_problem() || (probation.has_failed && is_in_doubt);
+    let is_failing = errors.verdict == ErrorVerdict::Worse;
+    let has_failed = is_failing || (probation.has_failed && is_in_doubt);
     if has_failed != probation.has_failed {
         return Some(Step::Set(Probation { has_failed, ..probation }));
     }
     let least = desired.settings(group).and_then(|own| own.judge_for).unwrap_or(USUAL);
-    let length = if errors.is_judged() { least.max(USUAL) } else { least.max(LONGEST) };
+    let length = if errors.is_cleared() { least.max(USUAL) } else { least.max(LONGEST) };
     // A new driver must not end a problem before it has the counts.
     let awaits_counts =
         observed.gateways().readings(group).next().is_none() && is_reported(observed, group);
-    (now.since(probation.ended_at) > length && !awaits_counts && !errors.is_problem())
-        .then_some(Step::End)
+    (now.since(probation.ended_at) > length && !awaits_counts && !is_failing).then_some(Step::End)
 }

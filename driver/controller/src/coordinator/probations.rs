@@ -20,14 +20,25 @@ impl Controller {
         ErrorComparison::of(&self.cluster, self.shape(), group)
     }
 
+    /// The release of `group` that is about to be rolled back, and why. It has no output of a node.
+    pub(super) fn cause_of_rollback(&self, group: &GroupId) -> String {
+        let last = self.shape().origin().releases.last_of(group);
+        let release = last
+            .map_or("the update".to_owned(), |(release, _)| format!("release {}", release.number));
+        match self.errors_of(group).filter(|errors| errors.proven == ErrorVerdict::Worse) {
+            Some(errors) => format!("{release} failed in {group}: {errors}"),
+            None => {
+                format!("{release} failed in {group}: new nodes crashed or did not become ready")
+            }
+        }
+    }
+
     /// Returns true if a pass is needed.
     pub fn fold_answers(&mut self, machine: &Machine, group: &GroupId, reading: Reading) -> bool {
-        let is_worse = |errors: ErrorComparison| errors.verdict == ErrorVerdict::Worse;
+        let is_worse = |errors: ErrorComparison| errors.proven == ErrorVerdict::Worse;
         let was_worse = self.errors_of(group).is_some_and(is_worse);
         let at = reading.asked_at;
         self.cluster.fold_answers(machine, group, reading);
-        let looks_worse = is_worse(ErrorComparison::latest(&self.cluster, self.shape(), group));
-        self.cluster.fold_worse(group, looks_worse.then_some(at));
         let has_changed = self.errors_of(group).is_some_and(is_worse) != was_worse;
         if has_changed {
             self.cluster.mark_group(group, 0);
@@ -62,6 +73,7 @@ impl Controller {
             Some((group.clone(), probation::next_step(&self.cluster, self.shape(), group, now)?))
         })?;
         let known = probations.get(&group).copied();
+        let cause = self.cause_of_rollback(&group);
         let next = if let Step::Set(next) = step { Some(next) } else { None };
         self.cluster.fold_run_record(RunFact::Probation(group.clone(), next));
         let Step::RollBack { groups, errors } = step else {
@@ -71,6 +83,7 @@ impl Controller {
         let who = format!("the driver (automatic rollback of {group}: {why})");
         match self.confirm_own(&Edit::Restore { groups, to: None }.into(), who, now) {
             Ok(mut commit) => {
+                self.recorder.notifications.explain_rollbacks(&cause);
                 self.desired.note_failed_updates([(group, Redacted::new(&why))], &mut commit);
                 Some(commit)
             }

@@ -103,7 +103,9 @@ impl Controller {
         if reconciler_core::release::tries_only_variables(&self.cluster, self.shape()) {
             all.clear();
         }
+        let causes: Vec<_> = groups().map(|group| self.cause_of_rollback(&group)).collect();
         let result = self.confirm_own(&Edit::Rollback { groups: returning }.into(), who, now);
+        self.recorder.notifications.explain_rollbacks(&causes.join("; "));
         if let (Err(refusal), Some(_)) = (&result, baseline) {
             return Ok(self.give_up_baseline(refusal, now));
         }

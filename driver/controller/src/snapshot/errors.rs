@@ -9,7 +9,7 @@ use reconciler_core::{
 use super::published::Snapshot;
 
 impl Snapshot {
-    /// Those of the updates that are open or may yet fail, and of the ones whose new nodes were worse.
+    /// Those of the updates that are open or may yet be rolled back, and of those that fail visitors.
     #[doc(hidden)]
     pub fn update_errors(&self, now: Timestamp) -> Vec<ErrorComparison> {
         let mut all = Vec::new();
@@ -20,10 +20,8 @@ impl Snapshot {
                 errors.rolls_back_until = until.filter(|until| *until > now);
                 let is_counted = self.cluster.gateways().readings(group).next().is_some();
                 let is_open = self.cluster.rollout(group).is_some();
-                let is_unjudged = errors.max_errors.is_some() && !errors.is_judged() && !has_failed;
-                if errors.rolls_back_until.is_some()
-                    || (is_counted && (is_open || is_unjudged || errors.is_problem()))
-                {
+                let is_news = errors.verdict == ErrorVerdict::Worse || errors.gave_up.is_some();
+                if errors.rolls_back_until.is_some() || (is_counted && (is_open || is_news)) {
                     all.push(errors);
                 }
             } else if has_failed {

@@ -90,6 +90,7 @@ async fn send(
         group: None,
         hold: None,
         problem: Some(ProblemKind::JournalUnwritable),
+        detail: None,
         message: Redacted::new(message).to_string(),
     };
     let mut told = Vec::new();

@@ -155,6 +155,8 @@ defects! {
     ErrorsUncounted => "broken-release-stops",
     /// They count the errors of an outage only for new nodes.
     OutageMiscounted => "good-release-stays",
+    /// A gateway repeats a stranger's request with the header that makes it fail.
+    StrangerBelieved => "good-release-stays",
     /// The file loses `judge_for`.
     JudgeForIgnored => "late-failure-undone",
     /// The file does not say that the site needs its database.

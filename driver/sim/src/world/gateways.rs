@@ -15,6 +15,7 @@ use reconciler_core::{
     id::{Fence, Uuid},
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
+    time::Millis,
 };
 
 use super::{
@@ -56,8 +57,9 @@ impl Gateway {
 
     fn report(&self, traffic: &Traffic, host: &str) -> Reply {
         let peer_port = (!self.entry.inlets.is_empty()).then_some(PEER_PORTS.start);
-        let figures = traffic.visits.get(host).and_then(|visits| visits.pages.figures());
-        let figures = self.entry.lineups.keys().cloned().zip(figures).collect();
+        let visits = traffic.visits.get(host);
+        let figures = visits.and_then(|all| all.pages.figures(all.draws.samples(), Millis::ZERO));
+        let figures = self.entry.lineups.keys().cloned().zip(figures.map(Into::into)).collect();
         Reply::Report(Report { version: self.version, peer_port, figures, ..Report::default() })
     }
 }

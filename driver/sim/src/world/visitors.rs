@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use executor_gateway::protocol::Entry;
 use reconciler_core::{
     desired::NodeSpec,
-    id::Uuid,
+    id::{RevisionDigest, Uuid},
     observed::{
-        answers::Update,
-        pages::{Judging, Outcome, PageVisit, Pages},
+        answers::{Draws, Outcome, Update},
+        pages::{Judging, Keys, PageVisit, Pages, Recheck},
     },
     time::{Millis, Timestamp},
 };
@@ -25,12 +25,15 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Visits {
     pub(crate) pages: Pages,
+    pub(crate) draws: Draws,
+    /// The time of the gateway's next own request for the page.
+    recheck_at: Option<u64>,
     judging: Option<Judging>,
     is_updating: bool,
     /// The number of requests that were due by the last call.
     sent: Option<u64>,
     nodes: Vec<Uuid>,
-    /// The requests under this table that went to broken new nodes, and to sound old ones.
+    /// The requests under this table that went to broken new nodes, and that old ones served.
     broken: u32,
     sound: u32,
 }
@@ -51,8 +54,11 @@ pub(crate) struct Proof {
     pub(crate) reported_at: Timestamp,
 }
 
-/// The number of requests to broken new nodes, and to sound old ones, that leaves no doubt.
-const CERTAIN: u32 = 20;
+/// The number of requests to broken new nodes, and of those that old ones served, that leaves no doubt.
+const CERTAIN: u32 = 40;
+const HONEST: Keys = Keys { page: 1, url: 2, request: 3 };
+/// The same URL, with a header that makes every release fail.
+const HOSTILE: Keys = Keys { request: 4, ..HONEST };
 
 impl Visitors {
     pub(crate) fn is_broken(self, spec: &NodeSpec) -> bool {
@@ -75,6 +81,10 @@ pub(crate) fn visit(sim: &mut Simulation, host: &str) {
     let nodes: Vec<_> = lives.map(|life| (life.revision, visitors.is_broken(&life.spec))).collect();
     let turn =
         usize::try_from(first).unwrap_or_default().checked_rem(nodes.len()).unwrap_or_default();
+    let target = visits.judging.map(|judging| judging.update.target);
+    let new_nodes = nodes.iter().filter(|(revision, _)| Some(*revision) == target).count();
+    let chance = (1..nodes.len()).contains(&new_nodes).then(|| new_nodes * 100 / nodes.len());
+    let is_stranger_believed = sim.defect == Some(Defect::StrangerBelieved);
     for (number, (revision, is_broken)) in (first..due).zip(nodes.into_iter().cycle().skip(turn)) {
         let at = number * 1_000 / visitors.per_second;
         let is_new = visits.judging.is_some_and(|judging| judging.update.target == revision);
@@ -83,19 +93,51 @@ pub(crate) fn visit(sim: &mut Simulation, host: &str) {
         }
         let is_in_outage = sim.site.traffic.outages.iter().any(|outage| outage.contains(&at))
             && (is_new || sim.defect != Some(Defect::OutageMiscounted));
-        visits.broken += u32::from(is_new && is_broken);
-        visits.sound += u32::from(!is_new && !is_broken);
-        if visitors.late && !has_database {
-            visits.sound = 0;
-        }
         let is_error = is_broken
             || (visitors.late && !has_database)
             || rng.one_in(100)
             || (is_in_outage && rng.one_in(2));
+        visits.broken += u32::from(is_new && is_broken);
+        visits.sound += u32::from(!is_error);
+        if visitors.late && !has_database {
+            visits.sound = 0;
+        }
+
         let is_counted = is_error && sim.defect != Some(Defect::ErrorsUncounted);
-        let outcome = if is_counted { Outcome::Failed } else { Outcome::Served(Millis::ZERO) };
-        let visit = PageVisit { method: "GET", host: "", path: "/", is_pinned: false, outcome };
-        visits.pages.count(revision, &visit, Timestamp::from_millis(at));
+        let outcome = if is_counted { Outcome::Failed } else { Outcome::Served };
+        if let Some(chance) = chance.filter(|_| visits.is_updating)
+            && let Some(ticket) = visits.draws.add(chance, visits.pages.doubts(HONEST), is_new)
+        {
+            visits.draws.settle(ticket, outcome);
+        }
+        visits.count(revision, HONEST, outcome, at);
+        if visitors.late {
+            let keys = if is_stranger_believed { HONEST } else { HOSTILE };
+            visits.count(revision, keys, Outcome::Failed, at);
+        }
+        if is_new {
+            visits.recheck(is_counted || is_stranger_believed, at);
+        }
+    }
+}
+
+impl Visits {
+    fn count(&mut self, revision: RevisionDigest, keys: Keys, outcome: Outcome, at: u64) {
+        let visit =
+            PageVisit { keys, path: "/", outcome, waited: Millis::ZERO, is_repeatable: true };
+        if self.pages.count(revision, &visit) {
+            self.recheck_at = Some(at);
+        }
+    }
+
+    /// Makes the gateway's own request, if one is due.
+    fn recheck(&mut self, fails: bool, at: u64) {
+        if let Some(judging) = self.judging
+            && self.recheck_at.is_some_and(|due| due <= at)
+        {
+            let result = if fails { Recheck::Failed } else { Recheck::Passed };
+            self.recheck_at = self.pages.note_recheck(judging.update, result).then_some(at + 1_000);
+        }
     }
 }
 
@@ -106,17 +148,17 @@ pub(crate) fn follow(sim: &mut Simulation, host: &str, entry: &Entry) {
     let nodes: Vec<_> = routes.map(|route| route.attempt).collect();
     let serving: Vec<_> =
         nodes.iter().filter_map(|node| lineup.revisions.get(node)).copied().collect();
-    let now = Timestamp::from_millis(sim.now());
     let is_late =
         sim.setup().and_then(|setup| setup.visitors).is_some_and(|visitors| visitors.late);
     let visits = sim.site.traffic.visits.entry(host.to_owned()).or_default();
     if visits.nodes != nodes || visits.judging != lineup.judging {
-        visits.pages.follow(lineup.judging, &serving, now);
+        visits.pages.follow(lineup.judging, &serving);
         visits.broken = 0;
         if !is_late {
             visits.sound = 0;
         }
     }
+    visits.draws.follow(lineup.update);
     visits.judging = lineup.judging;
     visits.is_updating = lineup.update.is_some();
     visits.nodes = nodes;

@@ -20,13 +20,23 @@ fn revise(at: u64) -> Value {
 fn broken_release_is_rolled_back_with_or_without_surge_and_across_drivers() {
     let visitors = json!({"per-second": 20, "broken": 1});
     assert_found("errors-uncounted", site(3, 1, &visitors, &json!([revise(20)])));
-    for (count, surge, crash_at) in [(1, 1, 90), (1, 0, 90), (3, 0, 90), (1, 1, 21)] {
+    for (count, surge, crash_at) in [(1, 1, 90), (3, 0, 90), (1, 1, 21)] {
         let outcome =
             play(&site(count, surge, &visitors, &json!([revise(20), [crash_at, crash()]])));
         assert_eq!(outcome.broken, None, "{}", outcome.trace);
         assert!(outcome.trace.contains("max_errors is 5%;"), "{count}, {surge}: {}", outcome.trace);
         assert!(outcome.trace.contains("automatic rollback"), "{}", outcome.trace);
     }
+}
+
+#[test]
+fn broken_release_that_never_meets_an_old_node_is_reported_and_stays() {
+    let visitors = json!({"per-second": 20, "broken": 1});
+    let outcome = play(&site(1, 0, &visitors, &json!([revise(20), [90, crash()]])));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    let problem = "web has been failing since its update: in release 2, new nodes failed";
+    assert_eq!(outcome.trace.matches(problem).count(), 1, "{}", outcome.trace);
+    assert!(!outcome.trace.contains("automatic rollback"), "{}", outcome.trace);
 }
 
 #[test]
@@ -67,6 +77,7 @@ fn no_good_deploy_is_rolled_back_by_background_errors() {
 fn finished_release_is_judged_unless_its_database_is_down() {
     assert_found("judge-for-ignored", Script::generate(41));
     assert_found("dependency-ignored", Script::generate(41));
+    assert_found("stranger-believed", Script::generate(41));
 }
 
 #[test]

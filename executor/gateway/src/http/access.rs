@@ -7,11 +7,12 @@ use std::{
     collections::VecDeque,
     fmt::Arguments,
     fs::{self, File},
+    hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState},
     io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _},
     net::IpAddr,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex,
+        Arc, LazyLock, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     task::Poll,
@@ -22,23 +23,32 @@ use executor_proxy::{
     gateway_status::{Counts, LATENCY_BOUNDS, PERIOD_SECONDS},
     parts::Node,
 };
-use executor_util::{atomic_file::if_found, mutex::locked};
+use executor_util::{atomic_file::if_found, mutex::locked, task};
 use hyper::{
-    Method, Request, Response, StatusCode, Uri, Version, header::USER_AGENT, http::uri::Authority,
+    Method, Request, Response, StatusCode, Uri, Version,
+    header::{COOKIE, USER_AGENT},
+    http::uri::Authority,
 };
 use reconciler_model::{
     id::{RevisionDigest, Uuid},
-    observed::pages::{Outcome, PageVisit},
+    observed::{
+        answers::Outcome,
+        pages::{Keys, PageVisit},
+    },
     time::Millis,
 };
 
 use super::{
     bodies::{Download, Next},
+    checks::{self, AGENT},
     connection::Client,
-    front_page::AGENT,
+    forward::STICKY,
     routes::Target,
 };
-use crate::{protocol::Access, share::Service};
+use crate::{
+    protocol::{Access, FrontRequest},
+    share::Service,
+};
 
 const DIR: &str = "access";
 /// The size at which a log replaces the previous one.
@@ -89,11 +99,14 @@ pub(super) struct Visit {
     pub(super) node: Option<Arc<Node>>,
     pub(super) bytes: u64,
     /// True for the request of `up`, which is no evidence of what visitors get.
-    is_own: bool,
+    pub(super) is_own: bool,
+    pub(super) keys: Keys,
+    /// For a plain `GET`: its URL as the node sees it, and whether it came by HTTPS.
+    pub(super) sent: Option<(Uri, bool)>,
     /// True if `sticky` has chosen the node.
     pub(super) is_pinned: bool,
-    /// The outcome to count at the end, since a body may still break off.
-    pub(super) outcome: Option<Outcome>,
+    /// The outcome to count at the end, since a body may still break off, and the longest wait so far.
+    pub(super) outcome: Option<(Outcome, Millis)>,
     /// Set while the visitor waits for more of the body.
     stalled_since: Option<Instant>,
     was_overdue: AtomicBool,
@@ -101,6 +114,28 @@ pub(super) struct Visit {
 
 pub(super) fn millis(time: Duration) -> Millis {
     Millis::new(time.as_millis().try_into().unwrap_or_default())
+}
+
+fn keys_of<B>(request: &Request<B>, host: Option<&Authority>) -> Keys {
+    // The secret key keeps a visitor from making one request pass for another.
+    static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    let mut hasher = HASHER.build_hasher();
+
+    (request.method(), host.map(Authority::as_str), request.uri().path()).hash(&mut hasher);
+    let page = hasher.finish();
+    request.uri().query().hash(&mut hasher);
+    let url = hasher.finish();
+
+    hasher.write_u8(0);
+    for (name, value) in request.headers() {
+        for part in value.as_bytes().split(|byte| *byte == b';').map(<[u8]>::trim_ascii) {
+            // The cookie of `sticky` changes with each release.
+            if name != COOKIE || !part.starts_with(STICKY.as_bytes()) {
+                (name, part).hash(&mut hasher);
+            }
+        }
+    }
+    Keys { page, url, request: hasher.finish() }
 }
 
 impl Counters {
@@ -151,6 +186,8 @@ impl Visit {
             node: None,
             bytes: 0,
             is_own: request.headers().get(USER_AGENT).is_some_and(|agent| agent == AGENT),
+            keys: keys_of(request, host),
+            sent: None,
             is_pinned: false,
             outcome: None,
             stalled_since: None,
@@ -171,23 +208,28 @@ impl Visit {
     }
 
     /// Counts for the revision of its node. A host that is lost says nothing about a release.
-    pub(super) fn count(&self, outcome: Outcome) {
-        if let (Some(service), Some(node)) = (&self.service, &self.node)
-            && !self.is_own
-            && !node.is_cut_off()
-        {
-            let host = self.host.as_ref().map_or("", Authority::as_str);
-            let visit = PageVisit {
-                method: self.method.as_str(),
-                host,
-                path: self.path(),
-                is_pinned: self.is_pinned,
-                outcome,
-            };
-            if service.revisions.count(node, &visit) {
-                self.was_overdue.store(true, Ordering::Relaxed);
-            }
+    pub(super) fn count(&self, outcome: Outcome, waited: Millis) {
+        let (Some(service), Some(node)) = (&self.service, &self.node) else { return };
+        if self.is_own || node.is_cut_off() {
+            return;
         }
+        let keys = self.keys;
+        if outcome == Outcome::Abandoned && service.revisions.was_overdue(node, keys, waited) {
+            self.was_overdue.store(true, Ordering::Relaxed);
+        }
+
+        let is_repeatable = self.sent.is_some();
+        let visit = PageVisit { keys, path: self.path(), outcome, waited, is_repeatable };
+        for lead in service.revisions.count(node, &visit, self.is_pinned, || self.own_request()) {
+            task::spawn(checks::recheck(Arc::downgrade(service), lead));
+        }
+    }
+
+    /// A request for the same URL, without the visitor's headers.
+    fn own_request(&self) -> FrontRequest {
+        let (uri, is_https) = self.sent.clone().unwrap_or_default();
+        let host = self.host.as_ref().map_or("", Authority::as_str).to_owned();
+        FrontRequest { host, path: uri.to_string(), is_https }
     }
 
     /// True if the visitor gave up on a slow node, or while no node could be reached. Somebody who
@@ -201,17 +243,14 @@ impl Visit {
 
     /// Follows the body of the response. A pause in it counts like the wait for its head.
     pub(super) fn note_body(&mut self, next: &Next) {
-        let Some(Outcome::Served(waited)) = self.outcome else { return };
+        let Some((Outcome::Served, waited)) = self.outcome else { return };
         let Poll::Ready(frame) = next else {
             self.stalled_since.get_or_insert_with(Instant::now);
             return;
         };
         let pause = self.stalled_since.take().map_or(waited, |since| millis(since.elapsed()));
-        self.outcome = Some(if let Some(Err(_)) = frame {
-            Outcome::Failed
-        } else {
-            Outcome::Served(waited.max(pause))
-        });
+        let outcome = if let Some(Err(_)) = frame { Outcome::Failed } else { Outcome::Served };
+        self.outcome = Some((outcome, waited.max(pause)));
     }
 
     /// True if a 400 or a 404 means that a page is gone. Assets are renamed by each release.
@@ -251,18 +290,17 @@ impl Visit {
 impl Drop for Visit {
     fn drop(&mut self) {
         self.client.activity.end_request();
-        if let Some(outcome) = self.outcome {
-            self.count(
-                self.stalled_since
-                    .map_or(outcome, |since| Outcome::Abandoned(millis(since.elapsed()))),
-            );
+        match (self.outcome, self.stalled_since) {
+            (Some(_), Some(since)) => self.count(Outcome::Abandoned, millis(since.elapsed())),
+            (Some((outcome, waited)), None) => self.count(outcome, waited),
+            (None, _) => {}
         }
         let (status, latency) = self.answer.unwrap_or_else(|| (CLIENT_LEFT, self.began.elapsed()));
         if let Some(service) = &self.service {
             let served = (!self.is_own).then(|| Served {
                 revision: self.node.as_ref().and_then(|node| service.revisions.revision_of(node)),
                 is_error: status >= 500
-                    || self.outcome == Some(Outcome::Failed)
+                    || matches!(self.outcome, Some((Outcome::Failed, _)))
                     || self.has_given_up(latency),
             });
             service.counters.add(status, latency, served.as_ref());

@@ -33,7 +33,7 @@ use super::{
 };
 
 /// The start of the name of the cookie of `sticky`. The name of the service follows.
-const STICKY: &str = "levelhead-";
+pub(super) const STICKY: &str = "levelhead-";
 /// A response up to this size fits into the buffers of the sockets, and needs no `buffer`.
 const SMALL_MAX: u64 = 64 * 1024;
 

@@ -10,18 +10,18 @@
 //! - `routes`, `dots`, `origin` and `proxy_header` find the service and the visitor. `headers` and `prefix`
 //!   tell the node.
 //! - `bodies` passes bodies on, and `spool` holds them for `buffer`.
-//! - `revisions` counts the answers of old and new nodes, and `front_page` checks both. `assets` finds
+//! - `revisions` counts the answers of old and new nodes, and `checks` sends requests to both. `assets` finds
 //!   a file on the other revision.
 //! - `access` counts and logs requests.
 
 pub(crate) mod access;
 mod assets;
 pub(crate) mod bodies;
+pub(crate) mod checks;
 pub(crate) mod clients;
 pub(crate) mod connection;
 mod dots;
 mod forward;
-pub(crate) mod front_page;
 mod headers;
 mod http1;
 mod http2;

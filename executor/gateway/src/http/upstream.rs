@@ -13,12 +13,13 @@ use std::{
 use executor_proxy::parts::{Hold, Node};
 use executor_util::{mutex::locked, task};
 use hyper::{
-    Request, Response, StatusCode,
+    Method, Request, Response, StatusCode,
     body::{Body as _, Incoming},
     client::conn::{TrySendError, http1, http2},
+    header::UPGRADE,
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use reconciler_model::{id::Uuid, observed::pages::Outcome, time::Millis};
+use reconciler_model::{id::Uuid, observed::answers::Outcome, time::Millis};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{
@@ -26,7 +27,9 @@ use super::{
     bodies::{Progress, Upload},
     clients::{Clients, HEADERS_MAX},
     headers::has_type,
+    origin::FORWARDED_PROTO,
     refusal::Refusal,
+    revisions::Pending,
 };
 use crate::{node_stream::NodeStream, share::Service};
 
@@ -90,6 +93,7 @@ struct Wait<'a> {
     upload: Option<&'a Progress>,
     since: Instant,
     is_abandoned: bool,
+    _pending: Option<Arc<Pending>>,
 }
 
 impl Wait<'_> {
@@ -107,7 +111,7 @@ impl Wait<'_> {
 impl Drop for Wait<'_> {
     fn drop(&mut self) {
         if self.is_abandoned {
-            self.visit.count(Outcome::Abandoned(self.length()));
+            self.visit.count(Outcome::Abandoned, self.length());
         }
     }
 }
@@ -276,13 +280,63 @@ impl Call<'_> {
         None
     }
 
+    /// Like [`Self::exchange`], with the time that the visitor has waited.
+    async fn timed_exchange(
+        &self,
+        sender: &mut Sender,
+        request: Outgoing,
+        visit: &Visit,
+        node: &Node,
+    ) -> (Option<Sent>, Millis) {
+        let is_watched = visit.is_pinned || visit.sent.is_some();
+        let watch = || self.service.revisions.watch(node, visit.keys, visit.is_pinned);
+        let wait = Wait {
+            visit,
+            upload: self.progress.as_deref(),
+            since: Instant::now(),
+            is_abandoned: true,
+            _pending: is_watched.then(watch).flatten(),
+        };
+        let sent = self.exchange(sender, request).await;
+        (sent, wait.end())
+    }
+
+    /// Counts a response now, or leaves that to the end of its body.
+    fn count_head<B>(
+        &self,
+        head: &Response<B>,
+        outcome: Outcome,
+        waited: Millis,
+        visit: &mut Visit,
+    ) {
+        if outcome == Outcome::Failed || (outcome == Outcome::Missing && visit.is_for_page()) {
+            visit.count(outcome, waited);
+        } else if self.is_stream(head) {
+            visit.count(Outcome::Served, waited);
+        } else {
+            visit.outcome = Some((Outcome::Served, waited));
+        }
+    }
+
     /// Sends `request` to the next node, and counts the result.
     pub(super) async fn send(
         &self,
         mut request: Outgoing,
         visit: &mut Visit,
     ) -> Result<Answer, Refusal> {
-        let mut preferred = self.preferred;
+        let Service { pool, revisions, .. } = self.service;
+        let headers = request.headers();
+        if request.method() == Method::GET
+            && self.progress.is_none()
+            && !headers.contains_key(UPGRADE)
+        {
+            let is_https = headers.get(FORWARDED_PROTO).is_some_and(|scheme| scheme == "https");
+            visit.sent = Some((request.uri().clone(), is_https));
+        }
+
+        let is_free = self.preferred.is_none() && !visit.is_own;
+        let mut drawn = if is_free { revisions.draw(pool, visit.keys) } else { None };
+        let mut preferred = self.preferred.or(drawn.map(|(attempt, _)| attempt));
         let mut resends = 0;
         let mut unsent = 0;
         loop {
@@ -291,28 +345,27 @@ impl Call<'_> {
             visit.node = Some(Arc::clone(&hold.node));
             visit.is_pinned = self.preferred == Some(hold.node.route.attempt);
             let copy = repeatable(&request);
-            let wait = Wait {
-                visit,
-                upload: self.progress.as_deref(),
-                since: Instant::now(),
-                is_abandoned: true,
-            };
-            let sent = self.exchange(&mut sender, request).await;
-            let waited = wait.end();
+            // Only the first try counts for a draw, and only if it has reached that node.
+            let ticket = drawn.take().filter(|(attempt, _)| *attempt == hold.node.route.attempt);
+            let settle = |outcome| ticket.inspect(|(_, ticket)| revisions.settle(*ticket, outcome));
+
+            let (sent, waited) = self.timed_exchange(&mut sender, request, visit, &hold.node).await;
             let mut error = match sent {
                 Some(Ok(response)) => {
-                    match response.status().as_u16() {
-                        500.. => visit.count(Outcome::Failed),
-                        400 | 404 if visit.is_for_page() => visit.count(Outcome::Missing),
-                        _ if self.is_stream(&response) => visit.count(Outcome::Served(waited)),
-                        _ => visit.outcome = Some(Outcome::Served(waited)),
-                    }
+                    let outcome = match response.status().as_u16() {
+                        500.. => Outcome::Failed,
+                        400 | 404 => Outcome::Missing,
+                        _ => Outcome::Served,
+                    };
+                    // A visitor who has seen the head knows the release, and can make the body break off.
+                    settle(outcome);
+                    self.count_head(&response, outcome, waited, visit);
                     let lent = Lent { hold, sender };
                     return Ok(Answer { response, lent, copy, is_stand_in: false });
                 }
                 Some(Err(error)) => error,
                 None => {
-                    visit.count(Outcome::Failed);
+                    visit.count(Outcome::TimedOut, waited);
                     return Err(Refusal::NodeTooSlow);
                 }
             };
@@ -333,7 +386,10 @@ impl Call<'_> {
             hold.node.note_refusal(&io::Error::other(error.into_error()));
             // A resend must not hide a release that drops every connection.
             if !is_reused || copy.is_none() {
-                visit.count(Outcome::Failed);
+                if !hold.node.is_cut_off() {
+                    settle(Outcome::Failed);
+                }
+                visit.count(Outcome::Failed, waited);
             }
             if !is_reused {
                 preferred = None;

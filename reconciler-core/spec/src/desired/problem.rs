@@ -93,7 +93,7 @@ impl ProblemKind {
             Self::BackupFailed => "has failed",
             Self::StandbyMissing => "lacks a standby",
             Self::OutputsAtRisk => "may lose its progress",
-            Self::ReleaseFailing => "fails more requests since its update",
+            Self::ReleaseFailing => "has been failing since its update",
             Self::NodeExposed => "can be reached around its TLS or login",
             Self::HostReturned => "is back",
             Self::ServiceCrashing => "keeps crashing",

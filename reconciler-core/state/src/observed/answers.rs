@@ -1,26 +1,27 @@
 //! Tallies of the answers of a service's nodes.
-//!
-//! A gateway keeps [`Answers`] only for drivers of release 0.1.3, which do not compare by page.
 #![allow(missing_docs, reason = "internal")]
 
-use alloc::{
-    collections::{BTreeMap, VecDeque},
-    string::String,
-    vec::Vec,
-};
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use super::pages::Figures;
 pub use crate::run_record::Update;
-use crate::{id::RevisionDigest, time::Timestamp};
+use crate::time::Timestamp;
 
-/// The number of requests after which a new period begins.
-const PERIOD_REQUESTS: u32 = 1_000;
-/// The number of periods that are kept, so that old successes cannot hide new errors.
-const PERIODS_MAX: usize = 30;
-/// The number of failing paths that are counted separately.
-const PATHS_MAX: usize = 32;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// Any deliberate answer, also a refusal.
+    Served,
+    /// A status from 500 up, or a broken connection.
+    Failed,
+    /// 400 or 404.
+    Missing,
+    /// The gateway has stopped waiting.
+    TimedOut,
+    /// The visitor has stopped waiting.
+    Abandoned,
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
@@ -28,36 +29,43 @@ pub struct Tally {
     pub errors: u32,
 }
 
-/// A time in which the same nodes had the traffic.
+/// The answers of the nodes of an update's target, and those of the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Period {
-    /// The nodes of the update's target.
     pub new: Tally,
-    /// All others.
     pub old: Tally,
 }
 
-/// The answers of one service at one gateway.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Answers {
-    pub update: Option<Update>,
-    /// True once old and new nodes have been in the table together.
-    pub has_overlapped: bool,
-    /// The periods of the update, oldest first.
-    pub periods: VecDeque<Period>,
-    /// The last answers of old nodes, also from before the update.
-    pub baseline: Baseline,
-    /// The number of errors of new nodes, by path.
-    pub failing_paths: BTreeMap<String, u32>,
+/// Requests that had the same chance to reach a new node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sample {
+    /// That chance, in percent.
+    chance: usize,
+    /// True if new nodes had failed the page before, so that other pages do not dilute it.
+    is_doubted: bool,
+    /// The errors are the requests that failed.
+    pub failed: Period,
+    /// The errors are the requests that were not served for any reason, or not yet.
+    pub unserved: Period,
 }
 
-/// Up to 128 answers. A set bit is an error, and the lowest is the latest.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Baseline {
-    recent: u64,
-    earlier: u64,
-    length: u32,
+/// The requests of an update whose node the gateway has drawn at random, while old and new ones served.
+///
+/// A visitor chooses the request and its time, but not the node. So a request that fails in every release
+/// hits both sides alike. Each is counted when it is drawn, because a visitor who has seen which release
+/// answers must not be able to take it back.
+#[derive(Clone, Debug, Default)]
+pub struct Draws {
+    update: Option<Update>,
+    samples: Vec<Sample>,
+}
+
+/// A request among the [`Draws`] that has no outcome yet.
+#[derive(Clone, Copy, Debug)]
+pub struct Ticket {
+    update: Option<Update>,
+    sample: usize,
+    is_new: bool,
 }
 
 /// The answers of all services of a group at one gateway.
@@ -69,6 +77,14 @@ pub struct Reading {
     pub services: Vec<Figures>,
 }
 
+impl Reading {
+    /// The time before which no request began whose outcome is still in doubt.
+    pub fn settled_until(&self) -> Timestamp {
+        let open_for = self.services.iter().map(|figures| figures.open_for.get()).max();
+        Timestamp::from_millis(self.asked_at.as_millis().saturating_sub(open_for.unwrap_or(0)))
+    }
+}
+
 impl Tally {
     #[must_use]
     pub const fn and(self, other: Self) -> Self {
@@ -77,104 +93,60 @@ impl Tally {
             errors: self.errors.saturating_add(other.errors),
         }
     }
+
+    pub const fn served(self) -> u32 {
+        self.requests.saturating_sub(self.errors)
+    }
+
+    pub(super) fn count(&mut self, is_error: bool) {
+        *self = self.and(Self { requests: 1, errors: is_error.into() });
+    }
 }
 
 impl Period {
-    pub const fn is_empty(&self) -> bool {
-        self.total().requests == 0
-    }
-
-    pub const fn total(self) -> Tally {
-        self.new.and(self.old)
+    const fn side(&mut self, is_new: bool) -> &mut Tally {
+        if is_new { &mut self.new } else { &mut self.old }
     }
 }
 
-impl Baseline {
-    pub(super) fn add(&mut self, is_error: bool) {
-        self.earlier = (self.earlier << 1) | (self.recent >> 63);
-        self.recent = (self.recent << 1) | u64::from(is_error);
-        self.length = self.length.saturating_add(1).min(128);
-    }
-
-    pub const fn tally(self) -> Tally {
-        let errors = self.recent.count_ones().saturating_add(self.earlier.count_ones());
-        Tally { requests: self.length, errors }
-    }
-
-    /// The last `count` answers, which is less than 64.
-    pub(super) fn last(self, count: u32) -> Tally {
-        Tally {
-            requests: self.length.min(count),
-            errors: (self.recent & !(u64::MAX << count)).count_ones(),
-        }
-    }
-
-    /// All answers, or only the last ones if those were clearly worse, as when an outage has begun.
-    pub(super) fn worst_end(self) -> Tally {
-        let mut worst = self.tally();
-        for end in [32, 8, 2].map(|count| self.last(count)) {
-            let is_bad = end.errors >= 2 && end.errors > end.requests / 4;
-            if is_bad
-                && end.errors.saturating_mul(worst.requests)
-                    > worst.errors.saturating_mul(end.requests)
-            {
-                worst = end;
-            }
-        }
-        worst
-    }
-}
-
-impl Answers {
-    /// Takes note of a new table, whose nodes have the revisions `serving`.
-    pub fn begin_period(&mut self, update: Option<Update>, serving: &[RevisionDigest]) {
+impl Draws {
+    /// Starts again if `update` is another one.
+    pub fn follow(&mut self, update: Option<Update>) {
         if self.update != update {
-            // After an update, the baseline is that of nodes which are gone.
-            let baseline = if self.update.is_none() { self.baseline } else { Baseline::default() };
-            *self = Self { update, baseline, ..Self::default() };
-        }
-        let Some(Update { target, .. }) = update else { return };
-        let has_old = serving.iter().any(|revision| *revision != target);
-        self.has_overlapped |= has_old && serving.contains(&target);
-        if self.periods.back().is_none_or(|period| period.total().requests > 0) {
-            self.add_period();
+            *self = Self { update, samples: Vec::new() };
         }
     }
 
-    fn add_period(&mut self) {
-        if self.periods.len() >= PERIODS_MAX {
-            self.periods.pop_front();
-        }
-        self.periods.push_back(Period::default());
+    pub fn samples(&self) -> &[Sample] {
+        &self.samples
     }
 
-    /// Counts an answer of a node of `revision`. `failed_path` is set for an error.
-    pub fn count(&mut self, revision: RevisionDigest, failed_path: Option<&str>) {
-        let is_new = self.update.is_some_and(|update| update.target == revision);
-        if !is_new {
-            self.baseline.add(failed_path.is_some());
+    /// Counts a request that had a `chance` in percent to reach a new node.
+    pub fn add(&mut self, chance: usize, is_doubted: bool, is_new: bool) -> Option<Ticket> {
+        let is_alike = |known: &Sample| known.chance == chance && known.is_doubted == is_doubted;
+        if !self.samples.iter().any(is_alike) {
+            self.samples.push(Sample { chance, is_doubted, ..Sample::default() });
         }
-        if self.periods.back().is_some_and(|period| period.total().requests >= PERIOD_REQUESTS) {
-            self.add_period();
-        }
-        let Some(period) = self.periods.back_mut() else { return };
-        let tally = if is_new { &mut period.new } else { &mut period.old };
-        *tally = tally.and(Tally { requests: 1, errors: failed_path.is_some().into() });
-        if is_new && let Some(path) = failed_path {
-            self.count_path(path);
-        }
+
+        let (at, sample) =
+            self.samples.iter_mut().enumerate().find(|(_, known)| is_alike(known))?;
+        sample.failed.side(is_new).count(false);
+        sample.unserved.side(is_new).count(true);
+        Some(Ticket { update: self.update, sample: at, is_new })
     }
 
-    fn count_path(&mut self, path: &str) {
-        if let Some(errors) = self.failing_paths.get_mut(path) {
-            *errors = errors.saturating_add(1);
+    pub fn settle(&mut self, ticket: Ticket, outcome: Outcome) {
+        if ticket.update != self.update {
             return;
         }
-        if self.failing_paths.len() >= PATHS_MAX {
-            // Paths with ids in them fail once each, and must leave room for one that fails often.
-            let least = self.failing_paths.values().copied().min();
-            self.failing_paths.retain(|_, errors| Some(*errors) != least);
+        let Some(sample) = self.samples.get_mut(ticket.sample) else { return };
+
+        if outcome == Outcome::Served {
+            let unserved = sample.unserved.side(ticket.is_new);
+            unserved.errors = unserved.errors.saturating_sub(1);
+        } else if outcome == Outcome::Failed {
+            let failed = sample.failed.side(ticket.is_new);
+            failed.errors = failed.errors.saturating_add(1);
         }
-        self.failing_paths.insert(path.into(), 1);
     }
 }

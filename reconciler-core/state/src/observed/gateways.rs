@@ -149,8 +149,6 @@ pub struct Gateways {
     ordered_at: BTreeMap<String, Timestamp>,
     /// The last counts of each group's latest update.
     readings: BTreeMap<GroupId, BTreeMap<Machine, Arc<Reading>>>,
-    /// Since when those counts have shown the update to be worse.
-    worse_since: BTreeMap<GroupId, Timestamp>,
 }
 
 impl GatewayState {
@@ -205,10 +203,6 @@ impl Gateways {
             Some(certificate) => certificate.orders.is_early() && certificate.problem.is_none(),
             None => self.is_renewal_requested && self.ingress().next().is_some(),
         }
-    }
-
-    pub fn worse_since(&self, group: &GroupId) -> Option<Timestamp> {
-        self.worse_since.get(group).copied()
     }
 
     pub fn readings<'a>(
@@ -287,19 +281,6 @@ impl ClusterState {
         let readings = Arc::make_mut(&mut self.gateways).readings.entry(group.clone()).or_default();
         readings.retain(|_, known| known.update == reading.update);
         readings.insert(machine.clone(), Arc::new(reading));
-    }
-
-    /// Notes that the update of `group` looks worse `at` a time or, with `None`, that it does not.
-    pub fn fold_worse(&mut self, group: &GroupId, at: Option<Timestamp>) {
-        let since = &mut Arc::make_mut(&mut self.gateways).worse_since;
-        match at {
-            Some(at) => {
-                since.entry(group.clone()).or_insert(at);
-            }
-            None => {
-                since.remove(group);
-            }
-        }
     }
 
     pub fn fold_certificate(&mut self, domain: &str, fact: CertificateFact, now: Timestamp) {

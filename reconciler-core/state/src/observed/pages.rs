@@ -1,38 +1,39 @@
-//! The answers that visitors got from each revision of a service, by page.
+//! The pages that a new revision of a service fails, and how earlier revisions answered them.
 //!
 //! A gateway keeps one [`Pages`] for each service, and sends the driver its [`Figures`] while an update is
 //! judged. They are not journaled: the gateways outlive a driver, and a new one asks them again.
 //!
-//! A page is compared with itself. One that the old revision has not answered counts once, among the
-//! pages of its pattern: `/items/7` stands for `/items/#`. So a thousand broken items weigh a lot, and
-//! a crawler that repeats one unknown page does not.
+//! These answers are from different times, and visitors chose them. So they can only make a problem, or
+//! have the gateway request a page itself.
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
     string::String,
+    vec::Vec,
 };
 
 use serde::{Deserialize, Serialize};
 
-use super::answers::{Baseline, Period, Tally, Update};
+use super::answers::{Outcome, Period, Sample, Tally, Update};
 use crate::{
     id::RevisionDigest,
     time::{Millis, Timestamp},
 };
 
-/// The pages that are remembered of a revision, and counted in a span.
-const PAGES_MAX: usize = 256;
+/// The keys that are remembered of a revision.
+const RECORDS_MAX: usize = 1_024;
 const REVISIONS_MAX: usize = 4;
-/// The spans that are kept, so that old successes cannot hide new errors.
-const SPANS_MAX: usize = 8;
-const SPAN_REQUESTS: u32 = 1_000;
-/// How much longer than the old revision took a visitor must have waited, for that to be an error.
-const PATIENCE: u64 = 900;
-/// The time in which nodes reconnect to a dependency that is back.
-const RECOVERY: Millis = Millis::from_secs(5);
+const FINDINGS_MAX: usize = 64;
+/// How much longer than a page used to take a visitor must wait, for its answer to be overdue.
+pub const PATIENCE: Millis = Millis::new(900);
+/// A page has recovered once it has worked for this many times its usual gap between two faults.
+const RECOVERY_GAPS: u64 = 8;
 /// The bytes of a failing path that are kept.
 const PATH_MAX: usize = 80;
+/// Stands for the first request for each page. A thousand broken items weigh a lot there, and a crawler
+/// that repeats one broken page does not.
+const FIRST_REQUESTS: Key = 0;
 
 /// The comparison that the driver asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,17 +42,9 @@ pub struct Judging {
     pub prior: RevisionDigest,
     /// Since when all of the group's dependencies are up. `None` while one is down.
     pub steady_since: Option<Timestamp>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// Any deliberate answer, also a refusal, after this time.
-    Served(Millis),
-    Failed,
-    /// 400 or 404.
-    Missing,
-    /// The visitor left after this time.
-    Abandoned(Millis),
+    /// True if the gateway's own request for a failing page may roll back without old nodes.
+    #[serde(default)]
+    pub rechecks: bool,
 }
 
 /// An application behind the nodes of a service.
@@ -63,39 +56,29 @@ pub struct Backend {
     pub revision: Option<RevisionDigest>,
 }
 
+/// A hash with a secret key, since a query or a header may hold a credential. It never leaves the gateway.
+pub type Key = u64;
+
+/// The identities of a request, from the widest to the narrowest.
+#[derive(Clone, Copy, Debug)]
+pub struct Keys {
+    /// Its method, host and path.
+    pub page: Key,
+    /// The same with its query.
+    pub url: Key,
+    /// The same with its headers.
+    pub request: Key,
+}
+
 /// One request to one node.
 #[derive(Clone, Copy, Debug)]
 pub struct PageVisit<'a> {
-    pub method: &'a str,
-    pub host: &'a str,
+    pub keys: Keys,
     pub path: &'a str,
-    /// True if `sticky` chose the node. Crawlers keep no cookies, so such visitors are compared apart.
-    pub is_pinned: bool,
     pub outcome: Outcome,
-}
-
-/// A hash of a page, or of a pattern.
-pub type PageId = u32;
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct PageCounts {
-    #[serde(skip_serializing_if = "Period::is_empty")]
-    pub free: Period,
-    #[serde(skip_serializing_if = "Period::is_empty")]
-    pub pinned: Period,
-    /// The times that new nodes lacked it, although old ones had it.
-    pub missing: u32,
-}
-
-/// A time in which the same nodes had the traffic.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Span {
-    pub pages: BTreeMap<PageId, PageCounts>,
-    pub has_old_nodes: bool,
-    /// True if a dependency may have been down.
-    pub is_disturbed: bool,
-    requests: u32,
+    pub waited: Millis,
+    /// True for a plain `GET`, whose URL the gateway may request itself.
+    pub is_repeatable: bool,
 }
 
 /// The statuses of the gateway's own requests for the front page.
@@ -107,41 +90,76 @@ pub struct FrontPage {
     pub failures: u32,
 }
 
-/// The evidence about one update of one service, at one gateway.
+/// The result of the gateway's own request for a URL, at a new node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Recheck {
+    /// It was answered, or none was made.
+    #[default]
+    Passed,
+    Failed,
+    Unanswered,
+    /// It got no answer, while an old node served the URL and the new one its front page.
+    OnlyOldAnswers,
+}
+
+/// A page with which new nodes have trouble. Its counts begin with the first fault.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Finding {
+    /// It has no query.
+    pub path: String,
+    /// The answers of the new revision, and those of the last one that had any.
+    pub answers: Period,
+    /// The times that new nodes lacked it.
+    pub missing: u32,
+    /// The visitors who left when its answer was overdue.
+    pub gave_up: u32,
+    pub recheck: Recheck,
+    /// The rechecks that have failed in a row, at least a second apart.
+    pub failed_rechecks: u32,
+    /// The requests that were served since the last fault.
+    #[serde(skip)]
+    streak: u32,
+}
+
+/// The evidence about one update of one service, at one gateway. One of release 0.1.4 sends only the
+/// fields without a default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Figures {
     pub judging: Judging,
-    /// Oldest first.
-    pub spans: VecDeque<Span>,
     pub has_new_nodes: bool,
-    pub has_overlapped: bool,
-    /// The last answers of the old revision.
-    pub old: BTreeMap<PageId, Tally>,
-    /// The number of pages that it is known to have.
-    pub old_pages: usize,
-    /// True if it ended with errors on pages that used to work, as in an outage.
-    pub was_failing: bool,
     pub front: FrontPage,
-    /// A path of each page that new nodes have failed.
-    pub paths: BTreeMap<PageId, String>,
+    #[serde(default)]
+    pub has_old_nodes: bool,
+    /// The requests whose node was drawn at random.
+    #[serde(default)]
+    pub samples: Vec<Sample>,
+    #[serde(default)]
+    pub findings: Vec<Finding>,
+    /// All answers of the two revisions.
+    #[serde(default)]
+    pub totals: Period,
+    /// The number of pages that an earlier revision has served, and the new one too.
+    #[serde(default)]
+    pub kept_pages: usize,
+    /// The age of the oldest request to a new node whose answer is overdue, or whose URL is rechecked.
+    #[serde(default)]
+    pub open_for: Millis,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Page {
-    answers: Baseline,
-    /// The longest recent wait, in milliseconds.
-    slowest: u64,
-    /// True while these are the answers of an earlier revision, because nobody has asked this one.
-    is_inherited: bool,
-    /// True for a pattern of which a page has worked.
-    has_worked: bool,
+struct Record {
+    answers: Tally,
+    /// The longest recent wait.
+    slowest: Millis,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct History {
-    pages: BTreeMap<PageId, Page>,
-    /// The last answers for pages that mostly work.
-    reliable: Baseline,
+    revision: RevisionDigest,
+    records: BTreeMap<Key, Record>,
+    total: Tally,
     front: Option<u16>,
 }
 
@@ -149,57 +167,27 @@ struct History {
 #[derive(Clone, Debug, Default)]
 pub struct Pages {
     /// The revision that served last is first.
-    histories: VecDeque<(RevisionDigest, History)>,
-    figures: Option<Figures>,
-    /// The end of the recovery from a dependency's outage.
-    calm_at: Timestamp,
+    histories: VecDeque<History>,
+    judging: Option<Judging>,
+    serving: Vec<RevisionDigest>,
+    front: FrontPage,
+    findings: BTreeMap<Key, Finding>,
+    kept: usize,
+    /// The URL that the gateway is requesting. There is one at a time, whatever visitors send.
+    rechecked: Option<Key>,
 }
 
-/// FNV-1a.
-fn hash<'a>(parts: impl IntoIterator<Item = &'a str>) -> PageId {
-    let mut hash: u32 = 0x811c_9dc5;
-    for part in parts {
-        for byte in part.bytes().chain([0]) {
-            hash = (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+/// The path for messages. A long one loses whole segments, so that no secret is cut in two.
+fn shown_path(path: &str) -> String {
+    let mut shown = String::new();
+    for segment in path.split_inclusive('/') {
+        if shown.len().saturating_add(segment.len()) > PATH_MAX {
+            shown.push_str("...");
+            break;
         }
+        shown.extend(segment.chars().map(|c| if c.is_ascii_graphic() { c } else { '?' }));
     }
-    hash
-}
-
-impl PageVisit<'_> {
-    fn page(&self) -> PageId {
-        hash([self.method, self.host, self.path])
-    }
-
-    /// Pages at the top, such as `/cart` and `/feed`, have nothing in common.
-    fn pattern(&self) -> Option<PageId> {
-        let (folder, name) = self.path.trim_matches('/').rsplit_once('/')?;
-        let is_id = |segment: &str| segment.bytes().any(|byte| byte.is_ascii_digit());
-        let segments = folder.split('/').map(|segment| if is_id(segment) { "#" } else { segment });
-        let is_action = folder.rsplit('/').next().is_some_and(is_id)
-            && name.bytes().all(|byte| byte.is_ascii_alphabetic());
-        let name = if is_action {
-            name
-        } else if is_id(name) {
-            "#"
-        } else {
-            "*"
-        };
-        Some(hash(segments.chain([name, self.method])))
-    }
-
-    /// The path for messages. A long one loses whole segments, so that no secret is cut in two.
-    pub fn shown_path(&self) -> String {
-        let mut shown = String::new();
-        for segment in self.path.split_inclusive('/') {
-            if shown.len().saturating_add(segment.len()) > PATH_MAX {
-                shown.push_str("...");
-                break;
-            }
-            shown.extend(segment.chars().map(|c| if c.is_ascii_graphic() { c } else { '?' }));
-        }
-        shown
-    }
+    shown
 }
 
 impl FrontPage {
@@ -217,261 +205,295 @@ impl FrontPage {
     }
 }
 
-impl History {
-    /// The start of its successor. A release that nobody visits must not leave the next without a comparison.
-    fn inherited(&self) -> Self {
-        let mut pages = self.pages.clone();
-        for page in pages.values_mut() {
-            page.is_inherited = true;
-            page.has_worked = false;
-        }
-        Self { pages, ..Self::default() }
+impl Finding {
+    pub const fn faults(&self) -> u32 {
+        self.answers.new.errors.saturating_add(self.missing).saturating_add(self.gave_up)
     }
 
-    fn add(&mut self, id: PageId, outcome: Outcome, is_error: Option<bool>) {
-        if self.pages.len() >= PAGES_MAX && !self.pages.contains_key(&id) {
-            // Pages that are seen once must leave room for those that are seen often.
-            let mut ranked: alloc::vec::Vec<_> = self
-                .pages
-                .iter()
-                .map(|(id, page)| (!page.is_inherited, page.answers.tally().requests, *id))
-                .collect();
-            ranked.sort_unstable();
-            for (.., rare) in ranked.iter().take(PAGES_MAX / 4) {
-                self.pages.remove(rare);
-            }
-        }
-        let page = self.pages.entry(id).or_default();
-        if page.is_inherited && is_error.is_some() {
-            *page = Page::default();
-        }
-        if let Outcome::Served(waited) | Outcome::Abandoned(waited) = outcome {
-            page.slowest = waited.get().max(page.slowest.saturating_sub(page.slowest / 16));
-        }
-        let Some(is_error) = is_error else { return };
-        let before = page.answers.tally();
-        page.answers.add(is_error);
-        if before.errors.saturating_mul(4) < before.requests {
-            self.reliable.add(is_error);
-        }
+    /// Returns true if the page has recovered.
+    fn count_served(&mut self) -> bool {
+        self.answers.new.count(false);
+        self.streak = self.streak.saturating_add(1);
+
+        let faults = u64::from(self.faults());
+        let served_between = u64::from(self.answers.new.served().saturating_sub(self.streak));
+        let length = faults.saturating_add(served_between);
+        u64::from(self.streak).saturating_mul(faults) > length.saturating_mul(RECOVERY_GAPS)
     }
 }
 
-impl Figures {
-    fn new(judging: Judging) -> Self {
-        Self {
-            judging,
-            spans: VecDeque::new(),
-            has_new_nodes: false,
-            has_overlapped: false,
-            old: BTreeMap::new(),
-            old_pages: 0,
-            was_failing: false,
-            front: FrontPage::default(),
-            paths: BTreeMap::new(),
+impl History {
+    fn record(&mut self, key: Key) -> &mut Record {
+        if self.records.len() >= RECORDS_MAX && !self.records.contains_key(&key) {
+            // Requests that are seen once must leave room for those that are seen often.
+            let mut ranked: Vec<_> =
+                self.records.iter().map(|(key, record)| (record.answers.requests, *key)).collect();
+            ranked.sort_unstable();
+            for (_, rare) in ranked.iter().take(RECORDS_MAX / 4) {
+                self.records.remove(rare);
+            }
         }
-    }
-
-    fn begin_span(&mut self, has_old_nodes: bool, is_disturbed: bool) {
-        self.spans.retain(|span| span.requests > 0);
-        if self.spans.len() >= SPANS_MAX {
-            self.spans.pop_front();
-            self.paths.retain(|id, _| self.spans.iter().any(|span| span.pages.contains_key(id)));
-        }
-        self.spans.push_back(Span { has_old_nodes, is_disturbed, ..Span::default() });
-    }
-
-    fn counts(&mut self, id: PageId, is_disturbed: bool) -> Option<&mut PageCounts> {
-        let last = self.spans.back()?;
-        if last.requests >= SPAN_REQUESTS
-            || last.pages.len() >= PAGES_MAX
-            || last.is_disturbed != is_disturbed
-        {
-            self.begin_span(last.has_old_nodes, is_disturbed);
-        }
-        let span = self.spans.back_mut()?;
-        span.requests = span.requests.saturating_add(1);
-        Some(span.pages.entry(id).or_default())
+        self.records.entry(key).or_default()
     }
 }
 
 impl Pages {
     fn history(&self, of: RevisionDigest) -> Option<&History> {
-        self.histories.iter().find(|(revision, _)| *revision == of).map(|(_, history)| history)
+        self.histories.iter().find(|history| history.revision == of)
     }
 
     fn history_mut(&mut self, of: RevisionDigest) -> Option<&mut History> {
-        self.histories.iter_mut().find(|(revision, _)| *revision == of).map(|(_, history)| history)
+        self.histories.iter_mut().find(|history| history.revision == of)
     }
 
-    fn page(&self, revision: RevisionDigest, id: PageId) -> Option<&Page> {
-        self.history(revision)?.pages.get(&id)
+    fn record(&self, revision: RevisionDigest, key: Key) -> Option<Record> {
+        self.history(revision)?.records.get(&key).copied()
     }
 
-    fn judging(&self) -> Option<Judging> {
-        self.figures.as_ref().map(|figures| figures.judging)
+    /// The answers of the old revision. If nobody has asked that one, those of another that has served
+    /// the request: a release without visitors must not leave the next without a comparison.
+    fn earlier(&self, key: Key) -> Option<Record> {
+        let Judging { update, prior, .. } = self.judging?;
+        self.record(prior, key).or_else(|| {
+            let others = self.histories.iter().filter(|history| history.revision != update.target);
+            let mut records = others.filter_map(|history| history.records.get(&key));
+            records.find(|record| record.answers.served() > 0).copied()
+        })
     }
 
-    fn is_disturbed(&self, now: Timestamp) -> bool {
-        now < self.calm_at || self.judging().is_some_and(|judging| judging.steady_since.is_none())
+    fn earlier_answers(&self, key: Key) -> Tally {
+        self.earlier(key).unwrap_or_default().answers
     }
 
-    /// Takes note of other nodes, whose revisions are `serving`, or of another comparison.
-    pub fn follow(&mut self, judging: Option<Judging>, serving: &[RevisionDigest], now: Timestamp) {
+    /// Takes note of the revisions that are `serving`, and of the comparison that the driver asks for.
+    pub fn follow(&mut self, judging: Option<Judging>, serving: &[RevisionDigest]) {
         let subject = |judging: Judging| (judging.update, judging.prior);
-        if self.judging().map(subject) != judging.map(subject) {
-            self.figures = judging.map(Figures::new);
-            if let Some(Judging { update, prior, .. }) = judging {
-                self.histories.retain(|(revision, _)| *revision != update.target);
-                let start = self.history(prior).map(History::inherited);
-                self.histories.push_front((update.target, start.unwrap_or_default()));
-            }
+        if self.judging.map(subject) != judging.map(subject) {
+            let mut histories = core::mem::take(&mut self.histories);
+            // A second try of a revision is not judged by the errors of the first.
+            histories.retain(|known| judging.is_none_or(|new| new.update.target != known.revision));
+            *self = Self { histories, ..Self::default() };
         }
-        for revision in judging.iter().map(|judging| &judging.prior).chain(serving) {
-            let known = self.histories.iter().position(|(known, _)| known == revision);
+
+        // The driver learns of an outage only after it has begun.
+        let steady_since = |judging: Judging| judging.steady_since;
+        if self.judging.map(steady_since) != judging.map(steady_since) {
+            self.findings.clear();
+            self.front.failures = 0;
+        }
+
+        for revision in judging.iter().map(|judging| &judging.prior).chain(serving).copied() {
+            let known = self.histories.iter().position(|history| history.revision == revision);
+            let empty = History {
+                revision,
+                records: BTreeMap::new(),
+                total: Tally::default(),
+                front: None,
+            };
             let history = known.and_then(|at| self.histories.remove(at));
-            self.histories.push_front(history.unwrap_or((*revision, History::default())));
+            self.histories.push_front(history.unwrap_or(empty));
         }
         self.histories.truncate(REVISIONS_MAX);
-        let (Some(judging), Some(figures)) = (judging, &mut self.figures) else { return };
-        if figures.judging.steady_since != judging.steady_since {
-            // The driver learns of an outage only after it has begun.
-            figures.spans.iter_mut().for_each(|span| span.is_disturbed = true);
-            figures.front.failures = 0;
-            self.calm_at = now.after(RECOVERY);
+        self.judging = judging;
+        self.serving = serving.to_vec();
+    }
+
+    /// The wait after which the answer of a node of `revision` is overdue.
+    pub fn patience(&self, revision: RevisionDigest, keys: Keys) -> Millis {
+        let known = self.earlier(keys.page).or_else(|| self.record(revision, keys.page));
+        Millis::new(known.unwrap_or_default().slowest.get().saturating_add(PATIENCE.get()))
+    }
+
+    /// True if new nodes have recently had trouble with this page.
+    pub fn doubts(&self, keys: Keys) -> bool {
+        self.findings.contains_key(&keys.url) || self.findings.contains_key(&keys.page)
+    }
+
+    /// Counts a visit to a node of `revision`. Returns true if the gateway is to request that URL itself.
+    pub fn count(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>) -> bool {
+        let is_first = self.record(revision, visit.keys.page).is_none();
+        let is_judged = self.judging.is_some_and(|judging| {
+            judging.update.target == revision && judging.steady_since.is_some()
+        });
+
+        let needs_recheck = is_judged && self.compare(revision, visit, is_first);
+        self.remember(revision, visit, is_first);
+
+        if !needs_recheck || !visit.is_repeatable || self.rechecked.is_some() {
+            return false;
         }
-        figures.judging = judging;
-        figures.has_new_nodes = serving.contains(&judging.update.target);
-        figures.has_overlapped |= figures.has_new_nodes && serving.contains(&judging.prior);
-        figures.begin_span(serving.contains(&judging.prior), false);
+        self.rechecked = Some(visit.keys.url);
+        true
     }
 
-    /// True if a visitor who left after `waited` has waited longer than the page used to take.
-    pub fn was_too_slow(
-        &self,
-        revision: RevisionDigest,
-        visit: &PageVisit<'_>,
-        waited: Millis,
-    ) -> bool {
-        let old = self.judging().map_or(revision, |judging| judging.prior);
-        let page = visit.page();
-        let is_own = self.page(revision, page).is_some_and(|known| !known.is_inherited);
-        let pattern = if is_own { None } else { visit.pattern() };
-        let known = self.page(old, page).or_else(|| self.page(old, pattern?));
-        waited.get() > known.map_or(0, |page| page.slowest).saturating_add(PATIENCE)
-    }
-
-    /// Counts a visit to a node of `revision`.
-    pub fn count(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>, now: Timestamp) {
-        let page = visit.page();
-        let old = self.judging().map_or(revision, |judging| judging.prior);
-        let is_own = |known: &Page| !known.is_inherited;
-        let pattern =
-            if self.page(revision, page).is_some_and(is_own) { None } else { visit.pattern() };
-        let is_known = self.page(old, page).is_some();
-        let id = if is_known { page } else { pattern.unwrap_or(page) };
+    fn remember(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>, is_first: bool) {
         let is_error = match visit.outcome {
-            Outcome::Served(_) => Some(false),
-            Outcome::Failed => Some(true),
-            Outcome::Missing => self.page(old, page).is_some_and(is_own).then_some(true),
-            Outcome::Abandoned(waited) => {
-                self.was_too_slow(revision, visit, waited).then_some(true)
-            }
+            Outcome::Served => false,
+            Outcome::Failed | Outcome::TimedOut => true,
+            Outcome::Missing | Outcome::Abandoned => return,
         };
-        if let Some(is_error) = is_error {
-            self.compare(revision, id, visit, is_error, now);
-        }
+        let is_replaced = self.judging.is_some_and(|judging| judging.update.target != revision);
         let Some(history) = self.history_mut(revision) else { return };
-        if visit.outcome == Outcome::Missing {
-            history.pages.remove(&page);
-            return;
-        }
-        for id in [page].into_iter().chain(pattern) {
-            history.add(id, visit.outcome, is_error);
-        }
-        if let Some(pattern) = pattern.and_then(|id| history.pages.get_mut(&id)) {
-            pattern.has_worked |= is_error == Some(false);
-        }
-        // A page that failed and works again has had an outage, even if no probe saw it.
-        if let Some(Page { answers, .. }) = history.pages.get(&id)
-            && answers.last(8).errors == 0
-            && answers.last(16).errors == 8
-            && let Some(figures) = &mut self.figures
-        {
-            figures.spans.iter_mut().for_each(|span| span.is_disturbed = true);
+        history.total.count(is_error);
+
+        let Keys { page, url, request } = visit.keys;
+        for key in [page, url, request].into_iter().chain(is_first.then_some(FIRST_REQUESTS)) {
+            let record = history.record(key);
+            // The new release's migration may break the old nodes, which must not excuse the new ones.
+            if is_error && is_replaced && record.answers.served() > 0 {
+                continue;
+            }
+            record.answers.count(is_error);
+            let fading = record.slowest.get().saturating_sub(record.slowest.get() / 16);
+            record.slowest = visit.waited.max(Millis::new(fading));
         }
     }
 
-    fn compare(
-        &mut self,
-        revision: RevisionDigest,
-        id: PageId,
-        visit: &PageVisit<'_>,
-        is_error: bool,
-        now: Timestamp,
-    ) {
-        let is_disturbed = self.is_disturbed(now);
-        let Some(figures) = &mut self.figures else { return };
-        let is_new = revision == figures.judging.update.target;
-        if !is_new && (revision != figures.judging.prior || visit.outcome == Outcome::Missing) {
-            return;
+    /// Adds a visit to the findings. Returns true if a request of the gateway's own could tell more.
+    fn compare(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>, is_first: bool) -> bool {
+        let Keys { page, url, request } = visit.keys;
+        match visit.outcome {
+            Outcome::Served => {
+                if is_first && self.earlier_answers(page).served() > 0 {
+                    self.kept = self.kept.saturating_add(1);
+                }
+                for key in [page, url].into_iter().chain(is_first.then_some(FIRST_REQUESTS)) {
+                    if self.findings.get_mut(&key).is_some_and(Finding::count_served) {
+                        self.findings.remove(&key);
+                    }
+                }
+                false
+            }
+            Outcome::Missing => {
+                if self.earlier_answers(url).served() > 0 {
+                    let finding = self.add_fault(url, visit);
+                    finding.missing = finding.missing.saturating_add(1);
+                }
+                false
+            }
+            Outcome::Failed => {
+                self.add_failure(revision, visit, is_first);
+                // A header can make any release fail, and a link with a token may work only once.
+                self.judging.is_some_and(|judging| judging.rechecks)
+                    && self.earlier_answers(request).served() > 1
+            }
+            Outcome::TimedOut => {
+                self.add_failure(revision, visit, is_first);
+                self.add_long_wait(revision, visit)
+            }
+            Outcome::Abandoned => self.add_long_wait(revision, visit),
         }
-        let Some(counts) = figures.counts(id, is_disturbed) else { return };
-        if visit.outcome == Outcome::Missing {
-            counts.missing = counts.missing.saturating_add(1);
-        } else {
-            let period = if visit.is_pinned { &mut counts.pinned } else { &mut counts.free };
-            let tally = if is_new { &mut period.new } else { &mut period.old };
-            *tally = tally.and(Tally { requests: 1, errors: is_error.into() });
+    }
+
+    fn add_failure(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>, is_first: bool) {
+        let Keys { page, url, request } = visit.keys;
+        let key = match self.earlier(request).or_else(|| self.earlier(url)) {
+            // It fails in every release.
+            Some(known) if known.answers.served() == 0 => return,
+            Some(_) => url,
+            // The page works, and nothing shows that this query ever did.
+            None if self.record(revision, page).is_some_and(|own| own.answers.served() > 0) => {
+                return;
+            }
+            None => page,
+        };
+
+        for key in [key].into_iter().chain(is_first.then_some(FIRST_REQUESTS)) {
+            self.add_fault(key, visit).answers.new.count(true);
         }
-        if is_new && is_error {
-            figures.paths.entry(id).or_insert_with(|| visit.shown_path());
+    }
+
+    /// Returns true if the URL may hang, and an old node or an earlier answer can show that this is new.
+    fn add_long_wait(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>) -> bool {
+        if visit.waited <= self.patience(revision, visit.keys) {
+            return false;
         }
+        let has_old_nodes = self.serving.iter().any(|other| *other != revision);
+
+        let finding = self.add_fault(visit.keys.url, visit);
+        finding.gave_up = finding.gave_up.saturating_add(1);
+        finding.recheck == Recheck::Passed && (has_old_nodes || finding.answers.old.served() > 0)
+    }
+
+    fn add_fault(&mut self, key: Key, visit: &PageVisit<'_>) -> &mut Finding {
+        if self.findings.len() >= FINDINGS_MAX && !self.findings.contains_key(&key) {
+            let least = self.findings.iter().min_by_key(|(_, finding)| finding.faults());
+            if let Some((&least, _)) = least {
+                self.findings.remove(&least);
+            }
+        }
+
+        let old = self.earlier_answers(key);
+        let finding = self.findings.entry(key).or_default();
+        finding.path = shown_path(visit.path);
+        finding.answers.old = old;
+        finding.streak = 0;
+        finding
+    }
+
+    /// Notes the result of the recheck for `update`. Returns true if it is to be repeated.
+    pub fn note_recheck(&mut self, update: Update, result: Recheck) -> bool {
+        if self.judging.is_none_or(|judging| judging.update != update) {
+            return false;
+        }
+        let Some(key) = self.rechecked.take() else { return false };
+        let Some(finding) = self.findings.get_mut(&key) else { return false };
+
+        // A visitor who gives up on purpose must not get around the conditions for a failure.
+        let counts = result == Recheck::Failed && finding.gave_up == 0;
+        finding.recheck = result;
+        finding.failed_rechecks =
+            if counts { finding.failed_rechecks.saturating_add(1) } else { 0 };
+        self.rechecked = counts.then_some(key);
+        counts
     }
 
     /// Notes the status with which a node of `revision` has answered the check of its front page.
-    pub fn note_front(&mut self, revision: RevisionDigest, status: u16, now: Timestamp) {
-        let is_failure = FrontPage::is_lost(status)
-            && self.front().is_awaited()
-            && (status < 500 || !self.is_disturbed(now));
+    pub fn note_front(&mut self, revision: RevisionDigest, status: u16) {
+        let is_awaited = self.front().is_awaited();
         if let Some(history) = self.history_mut(revision) {
             history.front = Some(status);
         }
-        if let Some(Figures { judging, front, .. }) = &mut self.figures
-            && judging.update.target == revision
-            && !front.has_passed()
-        {
-            front.new = Some(status);
-            front.failures = if is_failure { front.failures.saturating_add(1) } else { 0 };
+
+        let Some(judging) = self.judging else { return };
+        if judging.update.target != revision || self.front.has_passed() {
+            return;
         }
+        let is_outage = status >= 500 && judging.steady_since.is_none();
+        let is_failure = is_awaited && FrontPage::is_lost(status) && !is_outage;
+        self.front.new = Some(status);
+        self.front.failures = if is_failure { self.front.failures.saturating_add(1) } else { 0 };
     }
 
     /// Call it when the service gets another route, to which the known statuses do not apply.
     pub fn forget_front(&mut self) {
-        self.histories.iter_mut().for_each(|(_, history)| history.front = None);
+        self.histories.iter_mut().for_each(|history| history.front = None);
     }
 
     pub fn front(&self) -> FrontPage {
-        let Some(figures) = &self.figures else { return FrontPage::default() };
-        FrontPage {
-            old: self.history(figures.judging.prior).and_then(|old| old.front),
-            ..figures.front
-        }
+        let old = self.judging.and_then(|judging| self.history(judging.prior)?.front);
+        FrontPage { old, ..self.front }
+    }
+
+    pub const fn judging(&self) -> Option<Judging> {
+        self.judging
     }
 
     /// `None` unless an update is judged.
-    pub fn figures(&self) -> Option<Figures> {
-        let mut figures = Figures { front: self.front(), ..self.figures.clone()? };
-        let Some(old) = self.history(figures.judging.prior) else { return Some(figures) };
-        for (id, page) in &old.pages {
-            // If some items work, the others may be ones that never did, as when a crawler guesses.
-            let new = self.page(figures.judging.update.target, *id);
-            if !new.is_some_and(|pattern| pattern.has_worked) {
-                figures.old.insert(*id, page.answers.worst_end());
-            }
-        }
-        figures.old_pages = old.pages.values().filter(|page| !page.is_inherited).count();
-        figures.was_failing = old.reliable.last(2).errors == 2 || old.reliable.last(8).errors >= 4;
-        Some(figures)
+    pub fn figures(&self, samples: &[Sample], open_for: Millis) -> Option<Figures> {
+        let judging = self.judging?;
+        let target = judging.update.target;
+        let total = |of| self.history(of).map(|history| history.total).unwrap_or_default();
+        Some(Figures {
+            judging,
+            has_new_nodes: self.serving.contains(&target),
+            has_old_nodes: self.serving.iter().any(|revision| *revision != target),
+            front: self.front(),
+            samples: samples.to_vec(),
+            findings: self.findings.values().cloned().collect(),
+            totals: Period { new: total(target), old: total(judging.prior) },
+            kept_pages: self.kept,
+            open_for,
+        })
     }
 }

@@ -1,9 +1,6 @@
 //! Follows one deploy: shows the output that it waits for, and names its release in the end.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, SystemTime},
-};
+use std::{collections::BTreeMap, time::SystemTime};
 
 use driver_api::query::console::Workloads;
 use driver_client::DriverClient;
@@ -15,10 +12,8 @@ use driver_protocol::{
 use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     id::GroupId,
-    reconcile::ErrorVerdict,
     release::{Kind, Outcome},
 };
-use tokio::time::Instant;
 use tui_session::output::{deploy_text::listed, exit::Failure, print};
 use tui_text::{headline::failed_migrations, quotes::brief};
 
@@ -29,10 +24,6 @@ use super::{
 
 /// The most nodes that are asked for their release.
 const NODES_MAX: usize = 200;
-/// Fewer failed requests are no reason to wait for a verdict.
-const DOUBTED_FROM: u32 = 2;
-/// The driver gives the probes of dependencies up to a minute before it blames a release.
-const VERDICT_WAIT: Duration = Duration::from_secs(75);
 
 pub(super) struct Deploy {
     began: SystemTime,
@@ -40,10 +31,6 @@ pub(super) struct Deploy {
     earlier: u64,
     /// Its own release. A change of a count makes none.
     number: Option<u64>,
-    /// The groups that its release changes.
-    groups: Vec<GroupId>,
-    /// The end of the wait for a verdict, once it has begun.
-    verdict_due: Option<Instant>,
     /// The jobs that other groups wait for.
     pub(super) migrations: Vec<GroupId>,
     output: Option<Output>,
@@ -84,8 +71,6 @@ impl Deploy {
             began,
             earlier: history.last().map_or(0, |release| release.number),
             number: history.iter().rfind(is_resumed).map(|release| release.number),
-            groups: Vec::new(),
-            verdict_due: None,
             migrations: migrations(shape),
             output: Some(Output::follow(link, &with_setup(shape), Source::Setup, began)),
             shown: Vec::new(),
@@ -98,8 +83,6 @@ impl Deploy {
         let new =
             history.iter().map(|release| release.number).find(|number| *number > self.earlier);
         self.number = self.number.or(new);
-        let own = history.iter().filter(|release| Some(release.number) == self.number);
-        self.groups = own.flat_map(|own| &own.groups).map(|step| step.group.clone()).collect();
         self.finish_output(link).await;
         self.shown.clear();
         self.output = Some(Output::follow(link, &self.migrations, Source::Job, self.began));
@@ -130,24 +113,6 @@ impl Deploy {
             lines.extend(serving(link, &view, own, &history).await);
             print::end_with(lines);
         }
-    }
-
-    /// True while the finished release fails so many requests that the driver may be about to roll it
-    /// back. It would be false to call it deployed just then.
-    pub(super) async fn awaits_verdict(&mut self, link: &DriverClient, deadline: Instant) -> bool {
-        let features = link.query(query::Features).await.unwrap_or_default();
-        let doubted = features.update_errors.iter().find(|errors| {
-            self.groups.contains(&errors.group)
-                && errors.rolls_back_until.is_some()
-                && errors.verdict != ErrorVerdict::Fine
-                && errors.new.errors >= DOUBTED_FROM
-        });
-        let Some(errors) = doubted else { return false };
-        let due = *self.verdict_due.get_or_insert_with(|| {
-            print::note(format!("waiting for a verdict on {}: {errors}", errors.group));
-            Instant::now() + VERDICT_WAIT
-        });
-        Instant::now() + Duration::from_secs(2) < due.min(deadline)
     }
 
     /// Names the release that has replaced this one.

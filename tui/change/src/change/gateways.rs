@@ -59,7 +59,7 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
     Ok(())
 }
 
-/// Prints the comparison of a paused update, or of a finished one that is not judged yet or fails.
+/// Prints the comparison of a paused update, or of a finished one that fails or may be rolled back.
 /// After a rollback, only one that has found a fault is news.
 pub(super) async fn show_errors(
     context: &Context,

@@ -113,14 +113,6 @@ pub(super) async fn run(
         }
         let is_only_unlisted = plan.is_some_and(|plan| waits_only_for_others(&view, edit, plan));
         let state = if is_only_unlisted { RunState::Converged } else { view.state };
-        if state == RunState::Converged
-            && !rolled_back
-            && let Some(deploy) = &mut deploy
-            && Box::pin(deploy.awaits_verdict(&session.link, deadline.until())).await
-        {
-            seen = Some(view.pass);
-            continue;
-        }
         match state {
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {

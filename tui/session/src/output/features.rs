@@ -80,16 +80,14 @@ pub fn errors_line(errors: &ErrorComparison) -> String {
         parts.push("`policy.update.max_errors` would roll such a release back".to_owned());
         return format!("warning: in the update of {group}, {}", parts.join("; "));
     }
-    if !errors.is_judged() {
-        parts.push("not judged yet".to_owned());
-    }
     if let Some(until) = errors.rolls_back_until {
         parts.push(format!(
             "a running driver rolls it back if it fails visitors before {}",
             style::time(until)
         ));
     }
-    format!("update of {group}: {}", parts.join("; "))
+    let prefix = if errors.gave_up.is_some() { "warning: " } else { "" };
+    format!("{prefix}update of {group}: {}", parts.join("; "))
 }
 
 fn release_lines(features: &Features) -> Vec<String> {

@@ -147,11 +147,11 @@ fn release_that_fails_later_visitors_is_undone_with_its_route_or_is_a_problem() 
             ),
         )
     };
-    assert_eq!(cart("ada:made-up"), "200");
+    assert_eq!([cart("ada:made-up"), cart("ada:made-up")], ["200"; 2]);
 
     write(&world, &shop(2, "yes", judged));
     let up = world.expect(0, &["up", "--yes"]).err;
-    assert!(up.contains("not judged yet; a running driver rolls it back"), "{up}");
+    assert!(up.contains("a running driver rolls it back"), "{up}");
     assert_eq!(cart("no:login"), "500");
     world.drive();
     until_true("the old release is back", || cart("ada:made-up") == "200");
@@ -179,44 +179,74 @@ fn release_that_fails_later_visitors_is_undone_with_its_route_or_is_a_problem() 
     );
     let status = || sh(&rig, None, &request);
     until_true("it is reported", || {
-        cart("no:login") == "500" && status().contains("release-failing")
+        cart("ada:made-up") == "500" && status().contains("release-failing")
     });
     assert!(!status().contains("/cart"));
     world.expect(0, &["token", "grant", "bot", "--allow", "logs"]);
     assert!(status().contains("/cart"));
-    until_true("it is journaled", || world.run(&["events"]).out.contains("fails more requests"));
+    until_true("it is journaled", || world.run(&["events"]).out.contains("has been failing"));
     let restart = world.expect(0, &["restart", "--rolling", "web", "--yes"]).err;
-    assert!(restart.contains("problem: web fails more requests"), "{restart}");
+    assert!(restart.contains("problem: web has been failing"), "{restart}");
     driver.kill().and_then(|()| driver.wait()).unwrap();
 }
 
 #[test]
-fn deploy_that_is_in_doubt_waits_for_its_verdict() {
+fn alerts_name_the_release_and_a_migration_rules_out_a_late_rollback() {
     let Some(rig) = Rig::start(0) else { return };
-    let judged = "max_errors = '5%', judge_for = '1h', canary = 1, progress_deadline = '40s'";
-    let mut world = world(&rig, &shop(1, "", judged));
+    let file = |release, broken| {
+        let web = shop(release, broken, "max_errors = '5%', judge_for = '1h'");
+        web.replace("count = 2", "after.migrate = 'completed'")
+            + &format!("[group.migrate]\nboot.command = 'echo {release}'\nkind = 'job'\n")
+            + "[notify]\ncommand = ['sh', '-c', 'cat >> alerts']\n"
+    };
+    let mut world = world(&rig, &file(1, ""));
     fs::write(world.dir().join("shop.py"), SHOP).unwrap();
     world.expect(0, &["up", "--yes"]);
-    world.drive();
-    let fails = || {
-        sh(&rig, None, "curl -so page -w '%{http_code}' -H 'Host: a.test' 127.0.0.1/cart") == "500"
-    };
-    assert!(!(0..20).any(|_| fails()));
+    let carts = || sh(&rig, None, "curl -sS -H 'Host: a.test' $(yes 127.0.0.1/cart | head -30)");
+    carts();
+    let path = world.dir().join("alerts");
+    let alerts = || fs::read_to_string(&path).unwrap_or_default();
 
-    write(&world, &shop(2, "yes", judged));
-    world.expect(72, &["up", "--yes"]);
-    for _ in 0..3 {
-        until_true("the canary has failed a visitor", fails);
+    write(&world, &file(2, "yes"));
+    let up = world.expect(0, &["up", "--yes"]).err;
+    assert!(!up.contains("update of web"), "{up}");
+    world.drive();
+    carts();
+    until_true("it is reported", || alerts().contains("release-failing"));
+    for words in [
+        "migrate-0 finished (the migration of release 2)",
+        "web has been failing since its update (in release 2, new nodes failed",
+        "or run `levelhead rollback`)",
+    ] {
+        assert!(alerts().contains(words), "{}", alerts());
     }
-    let mut resume = world.spawn("resume", &["resume", "web", "--yes"]);
-    let output = || fs::read_to_string(world.dir().join("resume.err")).unwrap();
-    until_true("it waits", || output().contains("waiting for a verdict on web"));
-    until_true("it has ended", || {
-        fails();
-        resume.try_wait().unwrap().is_some()
-    });
-    assert_eq!(resume.wait().unwrap().code(), Some(72), "{}", output());
-    assert!(!output().contains("deployed release 2"), "{}", output());
+    assert!(world.run(&["status"]).out.contains("failing paths: /cart"));
+    assert_eq!(carts(), "/2.css".repeat(30));
+
+    write(&world, &file(3, "empty"));
+    world.expect(72, &["up", "--yes"]);
+    let rollback = "is being rolled back (release 3 failed in web: new nodes answer the front page";
+    until_true("the rollback is reported", || alerts().contains(rollback));
+    assert!(!alerts().contains("/cart"), "{}", alerts());
+}
+
+#[test]
+fn worker_that_dies_after_its_update_is_a_failing_release() {
+    let Some(rig) = Rig::start(0) else { return };
+    let file = |command| format!("[group.worker]\nboot.command = ['sh', '-c', '{command}']\n");
+    let mut world = world(&rig, &file("exec sleep 600"));
+    world.expect(0, &["up", "--yes"]);
+    let trigger = world.dir().join("die");
+    let dies = format!("until test -e {}; do sleep 0.1; done; exit 3", trigger.display());
+    write(&world, &file(&dies));
+    world.expect(0, &["up", "--yes"]);
+
+    world.drive();
+    fs::write(trigger, "").unwrap();
+    let problem = "worker has been failing since its update: in release 2, its nodes keep dying";
+    until_true("it is reported", || world.run(&["status"]).out.contains(problem));
+    world.expect(0, &["rollback", "--yes"]);
+    until_true("it has ended", || !world.run(&["status"]).out.contains(problem));
 }
 
 #[test]
@@ -243,7 +273,7 @@ fn failing_release_is_found_after_sleep_a_bad_fix_a_rollback_and_down() {
         write(&world, &text);
         world.expect(0, &["up", "--yes"]);
     }
-    reported(&world, "fails more requests");
+    reported(&world, "has been failing");
     write(&world, &file(3, "yes", "count = 1"));
     world.expect(0, &["up", "--yes"]);
     reported(&world, "rollback --to 1");
@@ -254,7 +284,7 @@ fn failing_release_is_found_after_sleep_a_bad_fix_a_rollback_and_down() {
     write(&world, &file(2, "yes", "count = 1"));
     world.expect(0, &["up", "--yes"]);
     world.drive();
-    reported(&world, "fails more requests");
+    reported(&world, "has been failing");
 }
 
 #[test]
@@ -392,7 +422,7 @@ exec /usr/sbin/nginx -e stderr -c "$LEVELHEAD_DATA/conf"
 
     write(&world, &site(2, "yes"));
     let up = world.expect(0, &["up", "--yes"]);
-    assert!((up.out + &up.err).contains("not judged yet"));
+    assert!((up.out + &up.err).contains("a running driver rolls it back"));
     world.drive();
     until_true("it is rolled back", || carts() == "/1.css".repeat(30));
 }
