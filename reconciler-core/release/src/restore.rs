@@ -142,10 +142,18 @@ fn with_later_variables(
         for later in releases.split_after(number).1 {
             let is_kept =
                 matches!(observed.result_of(later), Some(Outcome::Deployed | Outcome::Superseded));
-            if is_kept
-                && let Some(edit) = later.groups.get(name).and_then(|step| step.variables.as_ref())
-            {
-                edit.apply(&mut spec);
+            if !is_kept {
+                continue;
+            }
+
+            if let Some(step) = later.groups.get(name) {
+                step.variables.iter().for_each(|edit| edit.apply(&mut spec));
+            } else if was_removed(live, name, later.number) {
+                // Only the other groups have recorded that change. A value of `env set` is the same in all.
+                for edit in later.groups.values().filter_map(|step| step.variables.as_ref()) {
+                    edit.replacing(&spec.boot, &releases.values.current.overriding)
+                        .apply(&mut spec);
+                }
             }
         }
         if spec != *group.spec {
@@ -153,6 +161,15 @@ fn with_later_variables(
         }
     }
     if specs.is_empty() { target.clone() } else { with_variables(target, specs) }
+}
+
+/// True if `group` may have been missing from release `number`: it is missing now, or was added later.
+fn was_removed(live: &ClusterShape, group: &GroupId, number: u64) -> bool {
+    let (_, later) = live.origin().releases.split_after(number);
+    match later.iter().find_map(|release| release.groups.get(group)) {
+        Some(next) => next.from.is_none(),
+        None => live.group(group).is_none(),
+    }
 }
 
 /// A return to the whole of an earlier shape.

@@ -130,12 +130,18 @@ pub(super) fn variables_note(
     number: Option<u64>,
 ) -> String {
     let note = secrets_note(live, group, spec, number);
+    let values = &live.origin().releases.values;
+    if live.group(group).is_none() && !values.current.set_by_hand.is_empty() {
+        return format!(
+            "{note} Warning: of the later values of `env set`, it gets only those that another group has under the same name. Repeat `env set` for the others."
+        );
+    }
+
     let later = live.origin().releases.split_after(number.unwrap_or(0)).1;
     let mut later = later.iter().filter(|release| release.groups.contains_key(group));
     if !later.clone().any(|release| release.refresh == Some(release::Refresh::Variables)) {
         return note;
     }
-    let values = &live.origin().releases.values;
     let unfinished = later.clone().find(|release| {
         let step = &release.groups[group];
         release.refresh == Some(release::Refresh::Variables)

@@ -299,6 +299,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
 fn set_variable(sim: &Simulation, value: Option<u32>, state: &Controller) -> Edit {
     let mut edit = VariablesEdit::default();
     edit.note.values.variables = Some(format!("variables-{}", sim.now()));
+    edit.note.values.overriding.extend(value.map(|_| VARIABLE.to_owned()));
 
     let services = state.shape().groups().filter(|group| group.policy.kind == GroupKind::Service);
     for group in services.skip(usize::from(sim.defect == Some(Defect::VariableDropped))) {

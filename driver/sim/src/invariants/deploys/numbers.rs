@@ -123,7 +123,7 @@ fn rollback_is_exact(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
     // An unfinished `env set` is undone together with the code.
     if last.began_at_rest && !means_variables(last) {
-        keeps_variable(last)?;
+        keeps_variable(last, target)?;
     }
 
     let is_strict = is_series(sim) && sim.setup().is_some_and(|setup| setup.strict);
@@ -150,11 +150,16 @@ fn means_variables(rollback: &Entry) -> bool {
         && has_same_code(&rollback.before, &rollback.services)
 }
 
-/// A group that returns is not checked: it lacks the changes of `env` from the time without it.
-fn keeps_variable(rollback: &Entry) -> CheckResult {
+fn keeps_variable(rollback: &Entry, target: &Entry) -> CheckResult {
+    let of_run = rollback.before.values().find_map(|service| service.content.variable);
     for (name, service) in &rollback.services {
-        let Some(old) = rollback.before.get(name) else { continue };
-        let kept = old.content.variable;
+        let had_it = target.services.get(name).is_some_and(|old| old.content.variable.is_some());
+        let kept = match rollback.before.get(name) {
+            Some(old) => old.content.variable,
+            None if had_it && of_run.is_some() => of_run,
+            // A group that returns neither gains a variable nor loses one, and its plan says so.
+            None => continue,
+        };
         unless(service.content.variable != kept, || {
             format!("{:?} gives {name} {:?}, not {kept:?}", rollback.request, service.content)
         })?;

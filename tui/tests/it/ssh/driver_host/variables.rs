@@ -205,6 +205,24 @@ fn env_set_wins_over_the_file_until_it_is_undone() {
 }
 
 #[test]
+fn a_group_that_a_rollback_brings_back_follows_env_set() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = seeded(&rig, "boot.env = { DB_HOST = 'old', QUEUE = 'old' }\n");
+    ada.expect(0, "sed -i '1i deploy.strict = true' cluster.toml; levelhead up -d --yes");
+    ada.expect(0, "sed -i 's/group.web/group.app/; s/, QUEUE = .old.//' cluster.toml");
+    ada.expect(0, "levelhead up -d --yes && levelhead env set DB_HOST=new --yes");
+
+    let rollback = ada.expect(0, "levelhead rollback --yes");
+    assert_has(&rollback.err, &["Repeat `env set` for the others."]);
+    assert_eq!(value(&ada, "DB_HOST").unwrap(), "new");
+
+    ada.expect(0, "levelhead env set QUEUE=new --yes");
+    assert_eq!(value(&ada, "QUEUE").unwrap(), "new");
+    ada.expect(0, "levelhead rollback --env --yes");
+    assert_eq!(value(&ada, "QUEUE").unwrap(), "old");
+}
+
+#[test]
 fn a_new_run_takes_all_its_values_from_an_export() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = seeded(&rig, "boot.env.DB_HOST = 'old'\n");

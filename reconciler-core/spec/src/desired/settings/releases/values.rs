@@ -85,6 +85,16 @@ impl BootEdit {
         }
     }
 
+    /// The part that changes those of the variables `names` which `boot` has.
+    #[must_use]
+    pub fn replacing(&self, boot: &BootSpec, names: &BTreeSet<String>) -> Self {
+        let replaced = &names_of(boot) & names;
+        let mut part = Self { command: None, ..self.clone() };
+        part.env.retain(|name, _| replaced.contains(name));
+        part.secret_env.retain(|name, _| replaced.contains(name));
+        part
+    }
+
     pub fn apply(&self, spec: &mut NodeSpec) {
         let before = names_of(&spec.boot);
         let boot = &mut spec.boot;
