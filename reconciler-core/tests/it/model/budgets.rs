@@ -16,6 +16,7 @@ use super::{
     group::{GroupView, attempts, is_behind, second, should_run},
     hosts::Hosts,
     node::{Answer, Cause, awaits, has_workload, is_cut_off, is_live, is_open, may_own},
+    update::covers_for_candidate,
 };
 
 /// An attempt and its answer.
@@ -70,9 +71,10 @@ fn limit_restarts(
         let Some(spec) = spec else { continue };
         let view = GroupView::of(hosts, &record.slot.group, now);
         let is_current = record.revision == spec.revision;
+        let keeps = view.keeps() || covers_for_candidate(record, spec);
         let starts = [CommandKind::StartBootstrap.into(), ActionKind::Hook(HookPoint::PreStart)];
         let is_due = starts.map(Rule::Step).contains(&answer.why.rung)
-            || (answer.why.rung == Rule::Restart && (is_current || view.keeps()));
+            || (answer.why.rung == Rule::Restart && (is_current || keeps));
         // During its cleanup and backoff, a node keeps its place before lower priorities.
         let is_coming = !*is_beside
             && is_current

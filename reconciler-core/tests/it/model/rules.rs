@@ -15,6 +15,7 @@ use super::{
         holds_cleanup, is_deleting, is_destroyed, is_held, is_in, is_live, may_run, open,
         post_stop, pre_stop_has_run, serves, stop, wait,
     },
+    update::covers_for_candidate,
     update::{Turn, Update},
 };
 
@@ -63,15 +64,17 @@ impl GroupView<'_> {
         };
         let same = record.revision == wanted.revision;
         let needs_restart = record.round < round(wanted, record.slot.index);
-        let stays = (same || self.keeps()) && !needs_restart;
+        let covers = covers_for_candidate(record, wanted);
+        let keeps = self.keeps() || covers;
+        let stays = (same || keeps) && !needs_restart;
         let stalls = || self.frozen().filter(|_| same && self.stalled().is_some());
         let waits = self
             .holds()
-            .or_else(|| if same { None } else { self.awaits_others(record) })
+            .or_else(|| if same || covers { None } else { self.awaits_others(record) })
             .or_else(|| stalls().map(|rule| wait(rule, None)))
             .or_else(|| if stays { is_held(record) } else { None })
             .or_else(|| if stays { backs_off(record, self.now) } else { None });
-        let spec = if self.keeps() { record.spec.declared() } else { wanted.spec.clone() };
+        let spec = if keeps { record.spec.declared() } else { wanted.spec.clone() };
         let place = || self.hosts.place(&record.slot, &spec.provider, Some(record));
         Some(waits.unwrap_or_else(|| act(Rule::Restart).at(place())))
     }

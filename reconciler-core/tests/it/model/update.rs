@@ -69,6 +69,15 @@ pub(super) fn unavailable(spec: &RunNodeGroupSpec) -> u32 {
     of(update.max_unavailable, spec.count, 0).max(least).min(spec.count)
 }
 
+/// Whether an outdated node of a service is repaired as it is, because its candidate cannot serve yet.
+pub(super) fn covers_for_candidate(record: &NodeRecord, spec: &RunNodeGroupSpec) -> bool {
+    let is_starting =
+        |other: &NodeRecord| other.revision == spec.revision && is_live(other) && !serves(other);
+    let rolls = spec.policy.kind == reconciler_core::desired::GroupKind::Service
+        && spec.policy.update.mode == UpdateMode::Rolling;
+    rolls && record.revision != spec.revision && second(record).is_some_and(is_starting)
+}
+
 impl Update {
     pub(super) fn of(view: &GroupView<'_>) -> Option<Self> {
         let spec = view.spec?;
@@ -219,7 +228,9 @@ impl GroupView<'_> {
         record: &NodeRecord,
         wanted: Option<&RunNodeGroupSpec>,
     ) -> Option<Answer> {
-        let fits = wanted.is_some_and(|wanted| wanted.revision == record.revision);
+        let fits = wanted.is_some_and(|wanted| {
+            wanted.revision == record.revision && !covers_for_candidate(present, wanted)
+        });
         let free = self.stalled().is_none() && is_destroyed(present);
         (fits && free && is_live(record)).then(|| act(Rule::Promote))
     }

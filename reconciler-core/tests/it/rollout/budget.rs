@@ -289,13 +289,19 @@ fn candidate_of_a_superseded_shape_is_removed() {
 }
 
 #[test]
-fn candidate_takes_an_empty_slot_at_once() {
+fn only_a_ready_candidate_takes_an_empty_slot() {
     let policy = policy(1, 0);
     let two = web(2, 1, "v2", &policy);
     let gone = nodes(&[StageName::Destroyed], "v1", &policy).remove(0);
-    let record = beside(gone, &two, 2, stage(StageName::BootstrapRunning));
-    let plan = reconcile(&state([record]), &two, T0);
+    let decide = |name| reconcile(&state([beside(gone.clone(), &two, 2, stage(name))]), &two, T0);
+
+    let plan = decide(StageName::HandedOff);
     assert!(matches!(plan.transitions.as_slice(), [(_, Transition::Promote)]), "{plan:?}");
+
+    // This one may never get ready, so the old revision serves meanwhile.
+    let plan = decide(StageName::BootstrapRunning);
+    let [(_, Transition::Restart(next))] = plan.transitions.as_slice() else { panic!("{plan:?}") };
+    assert_eq!((next.revision, next.attempt.ordinal.get()), (gone.revision, 3));
 }
 
 #[test]

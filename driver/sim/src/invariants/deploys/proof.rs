@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use checkpoint::model::record::{RecordWrite, ShapeSource};
 use reconciler_core::{
-    desired::{ClusterShape, GroupKind, ProbeKind, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, ProbeKind, RunNodeGroupSpec, UpdateMode},
     effect::CommandKind,
     id::{Generation, Uuid},
     observed::{DeleteReason, NodeRecord},
@@ -26,7 +26,7 @@ pub(crate) const INVARIANTS: [Invariant; 3] = [
     invariant(
         "successor-is-proven",
         "evidence",
-        "a serving node is replaced only after this driver has checked the new ones past their observation",
+        "a serving node is replaced only after this driver has checked the new ones past their observation, and a lost one only by a ready candidate",
         successor_is_proven,
     ),
     invariant(
@@ -86,9 +86,32 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     }
 }
 
+fn candidate_can_serve(written: &Written<'_>) -> CheckResult {
+    for write in &written.commit.records {
+        let RecordWrite::Put(record) = write else { continue };
+        let Some(Some(old)) = written.before.get(&record.slot) else { continue };
+        let Some(candidate) = old.second.as_ref().map(|second| &second.record) else { continue };
+        let policy = &record.policy;
+        let is_promoted = record.attempt == candidate.attempt && record.revision != old.revision;
+        if !is_promoted
+            || policy.kind != GroupKind::Service
+            || policy.update.mode != UpdateMode::Rolling
+        {
+            continue;
+        }
+
+        // One commit can have both the promotion and the news that came before or after it.
+        unless(!candidate.is_ready() && !record.is_ready(), || {
+            format!("{} takes over in stage {}", record.slot, record.stage.name().word())
+        })?;
+    }
+    Ok(())
+}
+
 fn successor_is_proven(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
     let Some(shape) = written.shape else { return Ok(()) };
+    candidate_can_serve(written)?;
 
     for write in &written.commit.records {
         let RecordWrite::Put(record) = write else { continue };

@@ -331,7 +331,9 @@ fn destroyed(
 
     // So may its own failures. A new revision or a requested restart starts without those, and
     // skips the hold and the backoff.
-    let keeps_revision = group.keeps_revisions() || record.revision == wanted.revision;
+    let keeps_revision = record.revision == wanted.revision
+        || group.keeps_revisions()
+        || replace::covers_for_candidate(record, wanted);
     if keeps_revision && !is_behind(record, wanted) {
         if let Some(held) = held_unless_retry_is_due(record, group, now) {
             return Some(held);

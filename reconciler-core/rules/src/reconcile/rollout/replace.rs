@@ -9,13 +9,14 @@
 //!   attempt the desired revision.
 //!
 //! While the update cannot proceed, an old node that fails comes back at its old revision. So a
-//! paused or failed update does not spread through repairs.
+//! paused or failed update does not spread through repairs. So does one whose candidate is not
+//! ready yet ([`covers_for_candidate`]).
 
 use alloc::{boxed::Box, sync::Arc};
 
 use super::budget::{Budget, Turn};
 use crate::{
-    desired::{LogicalNodeSpec, Policy, RunNodeGroupSpec},
+    desired::{GroupKind, LogicalNodeSpec, Policy, RunNodeGroupSpec, UpdateMode},
     fold::Transition,
     observed::{DeleteReason, Freeze, NodeRecord},
     reconcile::{
@@ -27,6 +28,22 @@ use crate::{
         },
     },
 };
+
+/// True if the outdated node of a service has a candidate that is still starting.
+///
+/// That candidate may never get ready. If it took over from a node that crashes, the slot would
+/// serve nothing until the progress deadline. So the old node is repaired at its own revision.
+pub(crate) fn covers_for_candidate(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
+    let Some(second) = &record.second else { return false };
+    let candidate = &second.record;
+
+    wanted.policy.kind == GroupKind::Service
+        && wanted.policy.update.mode == UpdateMode::Rolling
+        && record.revision != wanted.revision
+        && candidate.revision == wanted.revision
+        && candidate.is_live()
+        && !candidate.is_ready()
+}
 
 /// Starts the replacement of an outdated node, if it is its turn.
 pub(crate) fn begin(
@@ -69,7 +86,7 @@ pub(crate) fn next(
     group: &GroupContext<'_>,
 ) -> LogicalNodeSpec {
     let spec = group.shape.stamp(wanted, record.slot.clone(), record.born, record.next_ordinal());
-    if !group.keeps_revisions() {
+    if !group.keeps_revisions() && !covers_for_candidate(record, wanted) {
         return place::attempt(spec, Some(record), group);
     }
 
@@ -107,7 +124,7 @@ pub(crate) fn awaits_others(
     wanted: &RunNodeGroupSpec,
     group: &GroupContext<'_>,
 ) -> Option<Decision> {
-    if record.revision == wanted.revision {
+    if record.revision == wanted.revision || covers_for_candidate(record, wanted) {
         return None;
     }
 

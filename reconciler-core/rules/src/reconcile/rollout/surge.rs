@@ -3,6 +3,7 @@
 
 use alloc::boxed::Box;
 
+use super::replace::covers_for_candidate;
 use crate::{
     desired::RunNodeGroupSpec,
     fold::Transition,
@@ -94,7 +95,7 @@ fn destroyed(
     Some(Decision::Move(Transition::Restart(Box::new(place::attempt(spec, Some(record), group)))))
 }
 
-/// Promotes the candidate without further checks if the current attempt is destroyed.
+/// Promotes a ready candidate without further checks if the current attempt is destroyed.
 fn takes_over(
     present: &NodeRecord,
     record: &NodeRecord,
@@ -102,6 +103,10 @@ fn takes_over(
     group: &GroupContext<'_>,
 ) -> Option<Decision> {
     let wanted = wanted.filter(|_| !group.freeze.is_some_and(Freeze::is_stalled))?;
+    if covers_for_candidate(present, wanted) {
+        return None;
+    }
+
     let takes = present.is_destroyed() && record.is_live() && record.revision == wanted.revision;
     takes.then_some(Decision::Move(Transition::Promote))
 }
