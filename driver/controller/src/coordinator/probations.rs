@@ -28,7 +28,7 @@ impl Controller {
         match self.errors_of(group).filter(|errors| errors.proven == ErrorVerdict::Worse) {
             Some(errors) => format!("{release} failed in {group}: {errors}"),
             None => {
-                format!("{release} failed in {group}: new nodes crashed or did not become ready")
+                format!("{release} failed in {group}: new nodes failed or did not become ready")
             }
         }
     }
@@ -74,6 +74,10 @@ impl Controller {
         })?;
         let known = probations.get(&group).copied();
         let cause = self.cause_of_rollback(&group);
+        if matches!(step, Step::RollBack { .. }) {
+            self.cluster.keep_answers(&group);
+        }
+
         let next = if let Step::Set(next) = step { Some(next) } else { None };
         self.cluster.fold_run_record(RunFact::Probation(group.clone(), next));
         let Step::RollBack { groups, errors } = step else {

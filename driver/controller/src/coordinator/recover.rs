@@ -103,9 +103,15 @@ impl Controller {
         if reconciler_core::release::tries_only_variables(&self.cluster, self.shape()) {
             all.clear();
         }
-        let causes: Vec<_> = groups().map(|group| self.cause_of_rollback(&group)).collect();
+
+        // With `atomic`, the groups behind the first one may be healthy.
+        let first = failed.first().map(|(group, _)| group);
+        let culprit = failed_release(&self.cluster, self.shape()).or(first);
+        let cause = culprit.map(|group| self.cause_of_rollback(group)).unwrap_or_default();
+        groups().for_each(|group| self.cluster.keep_answers(&group));
+
         let result = self.confirm_own(&Edit::Rollback { groups: returning }.into(), who, now);
-        self.recorder.notifications.explain_rollbacks(&causes.join("; "));
+        self.recorder.notifications.explain_rollbacks(&cause);
         if let (Err(refusal), Some(_)) = (&result, baseline) {
             return Ok(self.give_up_baseline(refusal, now));
         }

@@ -15,6 +15,14 @@ impl Snapshot {
         let mut all = Vec::new();
         for group in self.shape.groups().map(|spec| &spec.group) {
             let has_failed = self.shape.failed_updates().any(|(failed, _)| failed == group);
+            if has_failed {
+                let errors = ErrorComparison::rolled_back(&self.cluster, &self.shape, group);
+                if errors.verdict == ErrorVerdict::Worse {
+                    all.push(errors);
+                    continue;
+                }
+            }
+
             if let Some(mut errors) = ErrorComparison::of(&self.cluster, &self.shape, group) {
                 let until = probation::rolls_back_until(&self.cluster, &self.shape, group);
                 errors.rolls_back_until = until.filter(|until| *until > now);
@@ -22,11 +30,6 @@ impl Snapshot {
                 let is_open = self.cluster.rollout(group).is_some();
                 let is_news = errors.verdict == ErrorVerdict::Worse || errors.gave_up.is_some();
                 if errors.rolls_back_until.is_some() || (is_counted && (is_open || is_news)) {
-                    all.push(errors);
-                }
-            } else if has_failed {
-                let errors = ErrorComparison::latest(&self.cluster, &self.shape, group);
-                if errors.verdict == ErrorVerdict::Worse {
                     all.push(errors);
                 }
             }

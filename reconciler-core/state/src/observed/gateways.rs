@@ -6,12 +6,16 @@ use alloc::{
     collections::{BTreeMap, BTreeSet},
     string::String,
     sync::Arc,
+    vec::Vec,
 };
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterState, answers::Reading};
+use super::{
+    ClusterState,
+    answers::{Reading, Update},
+};
 use crate::{
     certificate::{CertificateState, Issuer, Validity},
     desired::NodeSpec,
@@ -149,6 +153,8 @@ pub struct Gateways {
     ordered_at: BTreeMap<String, Timestamp>,
     /// The last counts of each group's latest update.
     readings: BTreeMap<GroupId, BTreeMap<Machine, Arc<Reading>>>,
+    /// The counts of each group's last update that the driver has rolled back.
+    rolled_back: BTreeMap<GroupId, Vec<Arc<Reading>>>,
 }
 
 impl GatewayState {
@@ -213,6 +219,10 @@ impl Gateways {
         readings.map(|(machine, reading)| (machine, reading.as_ref()))
     }
 
+    pub fn rolled_back(&self, group: &GroupId) -> &[Arc<Reading>] {
+        self.rolled_back.get(group).map_or(&[], Vec::as_slice)
+    }
+
     /// The domains whose certificates can be ordered, each with the time of its next order.
     ///
     /// An authority counts failed validations, so its orders wait for a gateway that can answer.
@@ -272,10 +282,24 @@ impl ClusterState {
         }
     }
 
+    fn judged_update(&self, group: &GroupId) -> Option<Update> {
+        let ended = self.run_record().probations.get(group).map(|probation| probation.update);
+        self.update_of(group).or(ended)
+    }
+
+    /// Call it before the driver rolls `group` back. The counts of the restored release soon replace
+    /// the present ones, and `status` still has to name the pages that failed.
+    pub fn keep_answers(&mut self, group: &GroupId) {
+        let update = self.judged_update(group);
+        let gateways = Arc::make_mut(&mut self.gateways);
+        let readings = gateways.readings.get(group).into_iter().flat_map(BTreeMap::values);
+        let current = readings.filter(|reading| Some(reading.update) == update);
+        gateways.rolled_back.insert(group.clone(), current.cloned().collect());
+    }
+
     pub fn fold_answers(&mut self, machine: &Machine, group: &GroupId, reading: Reading) {
         // A late reading of an earlier update must not displace those of this one.
-        let ended = self.run_record().probations.get(group).map(|probation| probation.update);
-        if self.update_of(group).or(ended) != Some(reading.update) {
+        if self.judged_update(group) != Some(reading.update) {
             return;
         }
         let readings = Arc::make_mut(&mut self.gateways).readings.entry(group.clone()).or_default();

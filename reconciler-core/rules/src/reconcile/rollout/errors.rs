@@ -179,13 +179,9 @@ pub fn judging(
     })
 }
 
-fn figures<'a>(
-    observed: &'a ClusterState,
-    group: &GroupId,
-    update: Option<Update>,
-) -> Vec<&'a Figures> {
+fn figures<'a>(observed: &'a ClusterState, group: &GroupId, update: Update) -> Vec<&'a Figures> {
     let readings = observed.gateways().readings(group).map(|(_, reading)| reading);
-    let current = readings.filter(|reading| update.is_none_or(|update| update == reading.update));
+    let current = readings.filter(|reading| reading.update == update);
     current.flat_map(|reading| &reading.services).collect()
 }
 
@@ -393,9 +389,11 @@ impl ErrorComparison {
         }
     }
 
-    /// The comparison of the last counts of `group`, whichever update they are from.
-    pub fn latest(observed: &ClusterState, desired: &ClusterShape, group: &GroupId) -> Self {
-        Self::new(group, &figures(observed, group, None), max_errors(desired, group))
+    /// The comparison for the last update of `group` that this driver has rolled back.
+    pub fn rolled_back(observed: &ClusterState, desired: &ClusterShape, group: &GroupId) -> Self {
+        let readings = observed.gateways().rolled_back(group).iter();
+        let figures: Vec<_> = readings.flat_map(|reading| &reading.services).collect();
+        Self::new(group, &figures, max_errors(desired, group))
     }
 
     /// The comparison for the update of `group` that is being judged.
@@ -403,7 +401,7 @@ impl ErrorComparison {
         let judging = judging(observed, desired, group)?;
         let max_errors = max_errors(desired, group);
         let case = Case {
-            figures: &figures(observed, group, Some(judging.update)),
+            figures: &figures(observed, group, judging.update),
             judging: Some(judging),
             notice_seconds: notice_seconds(desired, group),
             limit: max_errors.unwrap_or(WARN_ABOVE),

@@ -80,6 +80,11 @@ fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
     assert!(up.contains("update of web: new nodes failed 0 of "), "{up}");
     world.expect(0, &["update", "web", "--resume", "--yes"]);
 
+    // The restored release is still being judged this time, and has counts of its own.
+    write(&world, &shop(5, "yes", "max_errors = '5%'"));
+    let up = world.expect(72, &["up", "--yes"]).err;
+    assert!(up.contains("failing paths: /cart"), "{up}");
+
     write(&world, &shop(4, "yes", "canary = 1"));
     let up = world.expect(72, &["up", "--yes"]);
     assert!((up.out + &up.err).contains("without `policy.update.max_errors`"));
