@@ -44,6 +44,7 @@ pub fn add_databases(
     facts.variables = read.variables;
     facts.schemes = read.schemes;
     facts.sqlite = read.sqlite;
+    facts.data = read.data;
     let secrets = Secrets::read(folder, secrets_file);
     env_files::read_addresses(".env", &secrets.known, facts);
     finish(Imported { text: text.to_owned(), ..Imported::default() }, secrets, facts)
@@ -154,6 +155,12 @@ impl File {
         let address =
             if by_name { format!("{host}:{port}") } else { format!("{{service:{name}}}") };
         let mut variables = templates::client_variables(engine, facts);
+        if engine != Engine::Redis
+            && facts.variables.contains("DB_NAME")
+            && !variables.contains_key("DB_NAME")
+        {
+            facts.warn("DB_NAME", "it may be the path of the SQLite file, so it does not name the new database; once the project uses that, set it to \"app\"");
+        }
         for value in variables.values_mut() {
             *value = value
                 .replace("@PASSWORD", &format!("${{{password}}}"))

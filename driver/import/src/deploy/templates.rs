@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_project::{
-    Engine, Facts,
+    Engine, Facts, env_files,
     meaning::{ends_in, has_word, is_one_of},
 };
 
@@ -110,9 +110,7 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
             "PORT" => "@PORT".to_owned(),
             "PASSWORD" | "PASS" => "@PASSWORD".to_owned(),
             // A program that stays on SQLite would take `app` for a file outside its volume.
-            _ if facts.sqlite.contains_key(name) && !facts.variables.contains("DB_CONNECTION") => {
-                continue;
-            }
+            _ if may_name_sqlite_file(name, facts) => continue,
             "USER" | "USERNAME" | "NAME" | "DATABASE" | "DB" if engine != Engine::Redis => {
                 "app".to_owned()
             }
@@ -124,6 +122,17 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
     let named = facts.schemes.iter().filter(|(_, scheme)| Engine::named(scheme) == Some(engine));
     all.extend(named.map(|(name, scheme)| (name.clone(), url(scheme))));
     all
+}
+
+/// True if the variable `name` is, or may be, the path of the project's SQLite file.
+fn may_name_sqlite_file(name: &str, facts: &Facts) -> bool {
+    // With this variable, the file can make the program leave SQLite.
+    if facts.variables.contains("DB_CONNECTION") {
+        return false;
+    }
+
+    let has_file = facts.data.iter().any(|path| env_files::is_database_file(path));
+    facts.sqlite.contains_key(name) || (has_file && name == "DB_NAME")
 }
 
 /// Those of them with an address, which here leads nowhere.

@@ -301,6 +301,11 @@ fn an_sqlite_file_keeps_its_volume_beside_a_database_server() {
     assert_site(&[server, code, ignored, IMAGE], &["each deploy starts without this data"], &[]);
     let named = (".env.example", "DB_NAME=notes.db");
     assert_site(&[server, named, procfile], &["{volume:sqlite}/notes.db", "[group.postgres]"], &[]);
+
+    // With the name of the new database, this program would make an SQLite file outside its volume.
+    let default = ("app.py", "connect(getenv('DB_NAME', 'notes.db'))");
+    let warned = [":notes.db\"", "it may be the path of the SQLite file"];
+    assert_site(&[server, default, ignored, procfile], &warned, &["DB_NAME ="]);
 }
 
 #[test]
