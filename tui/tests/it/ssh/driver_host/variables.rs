@@ -179,6 +179,9 @@ fn env_files_seed_the_run_once_and_then_add_only_what_the_file_requires() {
     assert_eq!(value(&ada, "SHOWN").unwrap(), "eu-off");
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
     assert_eq!(value(&ada, "DEBUG"), None);
+
+    let down = bob.expect(0, "levelhead down --volumes --dry-run");
+    assert_has(&down.out, &["API_TOKEN, MAIL_PASSWORD, which an env file may no longer have"]);
 }
 
 #[test]
