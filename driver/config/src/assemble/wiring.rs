@@ -131,18 +131,6 @@ impl Wiring {
         secret.is_some_and(|secret| name_of(secret) != name)
     }
 
-    /// Adds the groups that a rollback has brought back, so that `env set` reaches them.
-    ///
-    /// The deployed cluster file lacks them, so each of their variables counts as a literal.
-    pub fn adopt_returned(&mut self, live: &ClusterShape) {
-        for group in live.groups().filter(|group| !group.spec.is_one_off()) {
-            self.groups.entry(group.group.to_string()).or_insert_with(|| GroupWiring {
-                taken: group.spec.boot.env.keys().cloned().collect_tree(),
-                ..GroupWiring::default()
-            });
-        }
-    }
-
     /// Remembers the values in `shape` that `run` is about to override.
     pub fn keep_literals(&mut self, shape: &ClusterShape, run: &RunVariables) {
         for group in shape.groups() {

@@ -348,7 +348,6 @@ pub(super) fn prepare(home: &Home, request: &VariablesRequest) -> Outcome<Variab
         }
     };
 
-    next.wiring.adopt_returned(&live);
     next.wiring.keep_literals(&live, &next.values);
     notes.extend(overrides(&next, named.iter()));
     for (name, groups) in shadowed_in(&next, &live).iter().filter(|(name, _)| named.contains(*name))
