@@ -126,7 +126,7 @@ fn machines_pass_on_between_all_other_faults() {
         let setup = script.setup.as_mut().unwrap();
         setup.stop_after.get_or_insert(120);
         setup.release_after = Some(100);
-        setup.at_once = (seed % 3 != 0).then_some(1);
+        setup.at_once = (seed % 3 != 0 || setup.matrix).then_some(1);
         let inputs = &mut script.scenario.inputs;
         for turn in 0..6 {
             let input = Input::Exit(format!("train-{}", turn % 3), 0);

@@ -91,6 +91,13 @@ fn only_runs(sim: &Simulation, entry: &Entry) -> CheckResult {
         let Some(life) = sim.truth.lives.get(&lease.attempt) else { continue };
         let Some(service) = entry.services.get(lease.slot.group.as_str()) else { continue };
         let content = Content::of(&life.spec);
+
+        // A journal that was restored from a copy uses the ids of attempts again.
+        if sim.recovery.file_at_loss.is_some()
+            && lease.revision.is_some_and(|own| !own.is_other_than(service.revision))
+        {
+            continue;
+        }
         unless(lease.runs() && sim.truth.counts(lease) && content != service.content, || {
             format!("{} runs {content:?}, and its release has {:?}", lease.slot, service.content)
         })?;
