@@ -85,7 +85,7 @@ tables! {
         /// Fails the update if new nodes fail this many more requests, such as `5%`.
         max_errors("0.1.3", Plain, Restored, REQUESTS): Text
             => Settings(|settings| text(settings.max_errors?)),
-        /// How long after an update `max_errors` still rolls its release back.
+        /// How long after an update a URL that no longer works rolls its release back.
         judge_for("0.1.4", Plain, Restored, REQUESTS): Duration
             => Settings(|settings| duration(settings.judge_for?)),
     }

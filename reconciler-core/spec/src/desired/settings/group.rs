@@ -54,7 +54,7 @@ pub struct GroupSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub max_errors: Option<Percent>,
-    /// How long after an update those errors still roll its release back.
+    /// How long after an update a URL that no longer works rolls its release back.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub judge_for: Option<Millis>,
