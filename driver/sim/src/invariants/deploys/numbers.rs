@@ -321,6 +321,15 @@ fn doubt_of_success(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option<
         return Some("its nodes crash");
     }
 
+    if let (Request::SetVariable(_), [next, rollback]) = (&entry.request, later)
+        && entry.began_at_rest
+        && !next.began_at_rest
+        && rollback.request == Request::AutomaticRollback
+        && !is_kept(entry, &rollback.services)
+    {
+        return Some("its value was lost with the release that overtook it");
+    }
+
     let next = later.first().filter(|_| entry.request.is_deploy())?;
 
     // A later rollback may have returned to it.

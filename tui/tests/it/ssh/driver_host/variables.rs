@@ -226,6 +226,23 @@ fn a_group_that_a_rollback_brings_back_follows_env_set() {
 }
 
 #[test]
+fn an_env_set_that_is_lost_with_a_failed_deploy_is_not_called_deployed() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = seeded(&rig, "");
+    ada.expect(0, "sed -i '1i deploy.atomic = true' cluster.toml");
+    ada.expect(0, r#"sed -i 's/"1s"/"1h", progress_deadline = "2h"/' cluster.toml"#);
+    ada.expect(0, "levelhead up -d --yes && levelhead env set MODE=other --yes --detach");
+    ada.expect(72, "echo bad >app/version; levelhead up -d --yes");
+
+    let history = ada.json("levelhead history");
+    let releases = history["releases"].as_array().unwrap();
+    let serving = releases.iter().find(|release| release["serving"] == true).unwrap();
+    assert_eq!(value(&ada, "MODE").unwrap(), "live");
+    assert_eq!(serving["number"], 1, "{history}");
+    assert_eq!(releases[1]["result"], "superseded", "{history}");
+}
+
+#[test]
 fn a_new_run_takes_all_its_values_from_an_export() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = seeded(&rig, "boot.env.DB_HOST = 'old'\n");

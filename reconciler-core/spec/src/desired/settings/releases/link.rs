@@ -107,7 +107,10 @@ impl Releases {
             }
         }
         steps.iter().all(|(name, now)| match self.step_at(name, number) {
-            Some(then) => then.code == now.code || then.to == now.to,
+            Some(then) if then.to == now.to => true,
+            // Later changes of `env` do not matter. But an unfinished one is lost with the update
+            // that has overtaken it, and its release then has not returned.
+            Some(then) => then.code == now.code && then.brought_by <= now.brought_by,
             None => now.code == 0,
         })
     }
