@@ -10,7 +10,7 @@ use super::{ProblemKind, survey::Survey};
 use crate::{
     desired::{
         GroupKind, ProbeKind, RunNodeGroupSpec,
-        settings::releases::{Kind, Refresh},
+        settings::releases::{Kind, Outcome, Refresh},
     },
     id::{GroupId, RevisionDigest},
     observed::{NodeRecord, ProbeVerdict, conditions::CRASHES_MAX},
@@ -133,17 +133,32 @@ impl Survey<'_> {
     fn blame(&self, group: &GroupId, fault: &dyn Display, good: Option<RevisionDigest>) -> String {
         let releases = &self.desired.origin().releases;
         let Some((last, step)) = releases.last_of(group) else { return fault.to_string() };
+        if good == Some(step.to) && last.kind != Kind::Deploy {
+            return format!(
+                "after the rollback, {fault}; no rollback undoes a migration or `env set`, so check those and deploy a fix"
+            );
+        }
+
         let earlier = releases
             .list
             .iter()
             .rfind(|release| release.groups.get(group).is_some_and(|step| Some(step.to) == good));
 
-        let remedy = match (last.refresh, earlier) {
+        // Every other rollback would keep a value that has been set since.
+        let since = earlier.map_or(&[][..], |good| releases.split_after(good.number).1);
+        let has_new_value = since.iter().any(|later| {
+            later.refresh == Some(Refresh::Variables)
+                && later.groups.contains_key(group)
+                && self.observed.result_of(later) == Some(Outcome::Deployed)
+        });
+        let refresh = if has_new_value { Some(Refresh::Variables) } else { last.refresh };
+
+        let remedy = match (refresh, earlier) {
             (Some(Refresh::Variables), _) => {
-                "correct the value, or run `levelhead rollback --env`".into()
+                "run `levelhead rollback --env`, or `levelhead rollback` if the code is at fault".into()
             }
             (Some(Refresh::Restart), _) => {
-                "check the variables and secrets that have changed".into()
+                "check the secrets that have changed, or run `levelhead rollback` if the code is at fault".into()
             }
             (None, Some(earlier)) if step.from != good => {
                 format!("deploy a fix, or run `levelhead rollback --to {}`", earlier.number)

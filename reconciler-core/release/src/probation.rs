@@ -68,7 +68,8 @@ fn overruled_rollback(desired: &ClusterShape, group: &GroupId) -> Option<Revisio
 }
 
 /// The problem of a failing release ends only if its successor, even a rollback, is as good as the one
-/// before both.
+/// before both. A rollback to that very release is compared with its own earlier answers, because a
+/// migration may have broken it too.
 fn following(
     earlier: Option<Probation>,
     update: Update,
@@ -76,7 +77,7 @@ fn following(
     may_roll_back: bool,
     ended_at: Timestamp,
 ) -> Option<Probation> {
-    match earlier.filter(|earlier| earlier.has_failed && earlier.prior != update.target) {
+    match earlier.filter(|earlier| earlier.has_failed) {
         Some(failed) => Some(Probation { update, ended_at, may_roll_back: false, ..failed }),
         None => {
             Some(Probation { update, prior: prior?, ended_at, may_roll_back, has_failed: false })

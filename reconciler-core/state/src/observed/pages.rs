@@ -270,8 +270,16 @@ impl Pages {
         let subject = |judging: Judging| (judging.update, judging.prior);
         if self.judging.map(subject) != judging.map(subject) {
             let mut histories = core::mem::take(&mut self.histories);
-            // A second try of a revision is not judged by the errors of the first.
-            histories.retain(|known| judging.is_none_or(|new| new.update.target != known.revision));
+            if let Some(Judging { update, prior, .. }) = judging {
+                // A second try of a revision is not judged by the errors of the first. After a
+                // rollback, its pages are what it is compared with.
+                histories
+                    .retain(|known| known.revision != update.target || known.revision == prior);
+                let restored = histories.iter_mut().find(|known| known.revision == update.target);
+                if let Some(restored) = restored {
+                    restored.total = Tally::default();
+                }
+            }
             *self = Self { histories, ..Self::default() };
         }
 
@@ -332,7 +340,9 @@ impl Pages {
             Outcome::Failed | Outcome::TimedOut => true,
             Outcome::Missing | Outcome::Abandoned => return,
         };
-        let is_replaced = self.judging.is_some_and(|judging| judging.update.target != revision);
+        let is_compared_with = self
+            .judging
+            .is_some_and(|judging| judging.update.target != revision || judging.prior == revision);
         let Some(history) = self.history_mut(revision) else { return };
         history.total.count(is_error);
 
@@ -340,7 +350,7 @@ impl Pages {
         for key in [page, url, request].into_iter().chain(is_first.then_some(FIRST_REQUESTS)) {
             let record = history.record(key);
             // The new release's migration may break the old nodes, which must not excuse the new ones.
-            if is_error && is_replaced && record.answers.served() > 0 {
+            if is_error && is_compared_with && record.answers.served() > 0 {
                 continue;
             }
             record.answers.count(is_error);

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Answers a page with the name of its style sheet, which no other release has. `/cart` fails if
-/// `BROKEN` is set.
+/// `BROKEN` is set, or in every release once the file `migrated` exists.
 const SHOP: &str = r#"
 import os, sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -21,7 +21,8 @@ SHEET = "/%s.css" % os.environ["RELEASE"]
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         is_missing = self.path.endswith(".css") and self.path != SHEET or os.environ["BROKEN"] == "empty"
-        self.send_response(404 if is_missing else 500 if self.path == "/cart" and os.environ["BROKEN"] else 200)
+        is_broken = os.environ["BROKEN"] or os.path.exists("migrated")
+        self.send_response(404 if is_missing else 500 if self.path == "/cart" and is_broken else 200)
         self.end_headers()
         self.wfile.write(SHEET.encode())
 ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
@@ -233,6 +234,34 @@ fn alerts_name_the_release_and_a_migration_rules_out_a_late_rollback() {
     let rollback = "is being rolled back (release 3 failed in web: new nodes answer the front page";
     until_true("the rollback is reported", || alerts().contains(rollback));
     assert!(!alerts().contains("/cart"), "{}", alerts());
+}
+
+#[test]
+fn a_rollback_ends_the_problem_only_if_it_helps() {
+    let Some(rig) = Rig::start(0) else { return };
+    let file = |release| shop(release, "", "max_errors = '5%'").replace("count = 2", "");
+    let mut world = world(&rig, &file(1));
+    fs::write(world.dir().join("shop.py"), SHOP).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let carts = || sh(&rig, None, "curl -sS -H 'Host: a.test' $(yes 127.0.0.1/cart | head -30)");
+    carts();
+
+    write(&world, &file(2));
+    world.expect(0, &["up", "--yes"]);
+    world.drive();
+    let migrated = world.dir().join("migrated");
+    fs::write(&migrated, "").unwrap();
+    let status_after_carts = || {
+        carts();
+        world.run(&["status"]).out
+    };
+    until_true("it is reported", || status_after_carts().contains("in release 2, new nodes"));
+
+    world.expect(0, &["rollback", "--yes"]);
+    until_true("it stays", || status_after_carts().contains("after the rollback, new nodes"));
+
+    fs::remove_file(migrated).unwrap();
+    until_true("it ends", || !status_after_carts().contains("problem:"));
 }
 
 #[test]
