@@ -131,6 +131,8 @@ pub(crate) struct Truth {
     pub(crate) outages: BTreeMap<String, Outages>,
     /// When a driver last took a step without being able to act.
     pub(crate) hindered_at: u64,
+    /// When the last slow listing of the hosts arrives. Until then, no driver has news of them.
+    pub(crate) slow_listing_ends: u64,
     /// How often its host has restarted each attempt.
     pub(crate) host_restarts: BTreeMap<Uuid, u32>,
     /// The hosts that an operator has closed, and whether each is drained.

@@ -178,7 +178,11 @@ impl Oracle {
         }
 
         let last = self.entries.last()?;
-        let mut earlier = last.trail.iter().rev().skip(1).copied();
+
+        // A release that `down` or an expiry has cut short never served, and is skipped.
+        let is_superseded =
+            |index: &usize| self.result_of(&self.entries[*index]) == Some(Outcome::Superseded);
+        let mut earlier = last.trail.iter().rev().skip(1).copied().filter(|at| !is_superseded(at));
         let Some(group) = group else {
             return earlier.next().filter(|_| self.is_at_rest() || last.request.is_deploy());
         };

@@ -66,6 +66,7 @@ fn outages_reported(sim: &Simulation, process: usize) -> CheckResult {
     }
     let stalled_until = sim.processes[process].stalled_until;
     let able_since = sim.truth.hindered_at.max(sim.taken_at).max(stalled_until);
+    let able_since = able_since.max(sim.truth.slow_listing_ends);
     // The loss of a drained host is no problem.
     for (host, outages) in
         sim.truth.outages.iter().filter(|(host, _)| !sim.truth.ever_drained.contains(*host))
