@@ -4,6 +4,7 @@ use checkpoint::model::record::ShapeSource;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, Location, RunNodeGroupSpec, SiteMark},
     effect::CommandKind,
+    id::Uuid,
     observed::NodeRecord,
 };
 
@@ -19,7 +20,7 @@ use crate::{
         config::{CRON, FIRST_MINUTE, RENTED},
         hosts::OWN,
         machines::stop_after_ms,
-        resources::Origin,
+        resources::{Origin, Resource},
     },
 };
 
@@ -186,13 +187,19 @@ pub(crate) fn migration_keeps_capacity(sim: &Simulation, event: &Event<'_>) -> C
         let migrates = open.any(|(group, _)| group.group == wanted.group)
             && old.spec.provider != wanted.spec.provider
             && wanted.policy.kind == GroupKind::Service;
-        let is_successor = |new: &Life| {
+        let is_successor = |(attempt, new): (&Uuid, &Life)| {
             let was_ready =
                 new.has_run && (new.has_passed || wanted.policy.probes.readiness.is_none());
-            new.slot == old.slot && new.requested_at > old.requested_at && was_ready
+
+            // An old node that was repaired beside its candidate is the younger of the two.
+            let is_candidate = new.revision == wanted.revision
+                && sim.resources.of_attempt(*attempt).is_some_and(Resource::runs);
+            new.slot == old.slot
+                && (new.requested_at > old.requested_at || is_candidate)
+                && was_ready
         };
         sim.coverage.count_if(migrates);
-        unless(migrates && !sim.truth.lives.values().any(is_successor), || {
+        unless(migrates && !sim.truth.lives.iter().any(is_successor), || {
             format!(
                 "{} is removed before its successor on {} was ready",
                 old.slot, wanted.spec.provider
