@@ -133,16 +133,19 @@ impl Survey<'_> {
     fn blame(&self, group: &GroupId, fault: &dyn Display, good: Option<RevisionDigest>) -> String {
         let releases = &self.desired.origin().releases;
         let Some((last, step)) = releases.last_of(group) else { return fault.to_string() };
-        if good == Some(step.to) && last.kind != Kind::Deploy {
-            return format!(
-                "after the rollback, {fault}; no rollback undoes a migration or `env set`, so check those and deploy a fix"
-            );
-        }
-
         let earlier = releases
             .list
             .iter()
             .rfind(|release| release.groups.get(group).is_some_and(|step| Some(step.to) == good));
+
+        let has_good_code =
+            earlier.is_some_and(|good| releases.code_at(group, good.number) == step.code);
+        if good == Some(step.to) || (has_good_code && last.kind != Kind::Deploy) {
+            let number = last.restores.unwrap_or(last.number);
+            return format!(
+                "in release {number}, {fault}; this code has worked before, so check the last migration and the variables, and deploy a fix"
+            );
+        }
 
         // Every other rollback would keep a value that has been set since.
         let since = earlier.map_or(&[][..], |good| releases.split_after(good.number).1);

@@ -154,11 +154,16 @@ pub fn judging(
     desired: &ClusterShape,
     group: &GroupId,
 ) -> Option<Judging> {
+    let probation = observed.run_record().probations.get(group);
     let (update, prior) = if let Some(open) = observed.rollout(group) {
+        // A return to the last revision that worked is as good as a rollback. Judging it would make the
+        // gateways forget its answers, which alone can show whether the failure has ended.
+        if probation.is_some_and(|earlier| earlier.has_failed && earlier.prior == open.target) {
+            return None;
+        }
         (observed.update_of(group)?, open.prior.as_ref()?.revision)
     } else {
-        let probation = observed.run_record().probations.get(group)?;
-        (probation.update, probation.prior)
+        probation.map(|probation| (probation.update, probation.prior))?
     };
     let wanted = desired.group(group)?;
     if wanted.revision != update.target

@@ -258,7 +258,14 @@ fn a_rollback_ends_the_problem_only_if_it_helps() {
     until_true("it is reported", || status_after_carts().contains("in release 2, new nodes"));
 
     world.expect(0, &["rollback", "--yes"]);
-    until_true("it stays", || status_after_carts().contains("after the rollback, new nodes"));
+    until_true("it stays", || status_after_carts().contains("this code has worked before"));
+
+    // Nor does a detour through another release end it.
+    for release in [3, 1] {
+        write(&world, &file(release));
+        world.expect(0, &["up", "--yes"]);
+    }
+    until_true("it stays", || status_after_carts().contains("in release 5, new nodes"));
 
     fs::remove_file(migrated).unwrap();
     until_true("it ends", || !status_after_carts().contains("problem:"));
