@@ -49,6 +49,8 @@ pub enum NoRollback {
     Unknown(u64),
     #[error("release {0} did not get past its setup, so no group ever ran it")]
     Unapplied(u64),
+    #[error("release {0} needs the job `{1}`, which has not completed")]
+    Unmigrated(u64, GroupId),
     #[error("`{0}` has no earlier release to go back to")]
     NoEarlier(GroupId),
     #[error("release {0} failed, and has been rolled back already")]

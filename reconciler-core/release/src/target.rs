@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::{
     BootEdit, Course, KeptShape, Kind, NoRollback, Outcome, Refresh, Release, Rollback, Scope,
-    runs_at_deploy,
+    deploy_jobs, runs_at_deploy,
 };
 use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
 
@@ -40,7 +40,10 @@ pub fn course_of_rollback(
     let wants_everything =
         groups.is_empty() && (by == Kind::AutomaticRollback || live.run_settings().strict);
     let rollback = match to {
-        Some(number) => to_number(live, groups, number, wants_everything)?,
+        Some(number) => {
+            require_migrated(observed, live, number)?;
+            to_number(live, groups, number, wants_everything)?
+        }
         None if groups.is_empty() => to_previous(observed, live, wants_everything)?,
         None => each_to_previous(observed, live, groups)?,
     };
@@ -74,6 +77,27 @@ fn rejects_open_release(live: &ClusterShape, by: Kind, groups: &[GroupId]) -> bo
 fn to_baseline(live: &ClusterShape, by: Kind) -> Option<Rollback> {
     let rollback = everything(live, live.origin().releases.baseline()?, u64::ne);
     Some(Rollback { drops_new_logins: by == Kind::AutomaticRollback, ..rollback })
+}
+
+/// Groups that go back wait for no job, so they would run the code of a failed migration without it.
+fn require_migrated(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    number: u64,
+) -> Result<(), NoRollback> {
+    let releases = &live.origin().releases;
+    let Some(release) = releases.get(number).filter(|release| release.kind == Kind::Deploy) else {
+        return Ok(());
+    };
+    if observed.result_of(release) == Some(Outcome::Deployed) || number == releases.newest() {
+        return Ok(());
+    }
+
+    let mut pending = deploy_jobs::pending(observed, live).into_iter();
+    match pending.find(|job| releases.code_at(job, number) == releases.code_of(job)) {
+        Some(job) => Err(NoRollback::Unmigrated(number, job.clone())),
+        None => Ok(()),
+    }
 }
 
 fn to_number(

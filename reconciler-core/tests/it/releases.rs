@@ -147,6 +147,20 @@ fn each_rollback_undoes_one_more_deploy_and_runs_no_job() {
 }
 
 #[test]
+fn a_rollback_cannot_return_to_a_release_whose_migration_has_not_completed() {
+    let mut run = Run::new();
+    run.deploy("migrate web", "2");
+    run.roll_back("", None).unwrap();
+    assert!(run.rollback("", Some(2)).is_ok());
+
+    let mut unmigrated = state([]);
+    unmigrated.fold_run_record(RunFact::Results(run.1.clone()));
+    let to = |number| course_of_rollback(&unmigrated, &run.0, Kind::Rollback, &[], Some(number));
+    assert_eq!(to(2).err(), Some(NoRollback::Unmigrated(2, group("migrate"))));
+    assert!(to(1).is_ok());
+}
+
+#[test]
 fn a_rollback_goes_by_the_whole_release_that_runs_afterwards() {
     let mut run = Run::new();
     run.deploy("web", "2");

@@ -107,6 +107,7 @@ pub(super) fn no_rollback(why: &NoRollback) -> Refusal {
             )
         }
         NoRollback::NotKept(_)
+        | NoRollback::Unmigrated(..)
         | NoRollback::OnlyJob(_)
         | NoRollback::Undeclared(..)
         | NoRollback::Shape(_) => "check out that version, and run `levelhead up`".to_owned(),
