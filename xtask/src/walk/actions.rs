@@ -274,14 +274,14 @@ impl Site {
         Promise::AdviceWorks.require(ended.exit() != Exit::Refused, ended)
     }
 
-    fn save(&mut self) -> Result<()> {
+    pub(super) fn save(&mut self) -> Result<()> {
         if !self.project.has(Role::Migrate) {
             self.ungated.extend(self.project.versions());
         }
         self.project.save(&self.client.checkout, &self.machines)
     }
 
-    fn up_line(&self) -> String {
+    pub(super) fn up_line(&self) -> String {
         format!("up -d -m {}", self.project.version)
     }
 

@@ -89,6 +89,11 @@ impl Site {
                 return Ok(Check::Fails(format!("{node:?} has an old address of the database")));
             }
         }
+
+        // A stopped group keeps a release open, while the other groups already run it.
+        if history.is_open() {
+            return Ok(Check::Holds);
+        }
         Ok(history.serving().map_or(Check::Holds, |number| self.oracle.compare(number, &nodes)))
     }
 

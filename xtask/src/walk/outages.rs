@@ -52,12 +52,16 @@ impl Site {
             self.unset_variable()?;
             self.earlier_value = Value::Unknown;
             self.seeded_secret = None;
+            self.lost_servers += 1;
             self.oracle = Oracle::default();
         }
         let database = processes::first_node(Role::Db)?.map(|node| node.pid);
         let lost = self.machines.address(host);
         self.machines.destroy(host)?;
-        self.try_up()?;
+
+        // `try_up` would first ask the lost server for its history.
+        self.save()?;
+        self.command(&format!("{} --yes {}", self.up_line(), self.timeout()))?;
         self.try_change(&format!("host forget {lost}"))?;
         self.machines.has_spare = false;
         self.try_up()?;

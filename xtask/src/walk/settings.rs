@@ -61,6 +61,11 @@ impl Site {
         self.client.checkout = own;
         self.deployed_secret = oldest_allowed;
         deployed?;
+
+        // Only `env = "server"` then protects the run from an old file. `up` warns of that.
+        if self.lost_servers > 0 && !self.project.has_env_on_server {
+            return Ok(());
+        }
         for node in processes::nodes()? {
             let is_stale =
                 node.version == Some(self.project.version) && node.secret < Some(oldest_allowed);

@@ -47,6 +47,8 @@ pub(super) struct Site {
     pub(super) earlier_value: Value,
     /// The version whose secret the run has kept since it has `deploy.env = "server"`.
     pub(super) seeded_secret: Option<Version>,
+    /// The driver's servers that were lost, each with its record of the replaced secrets.
+    pub(super) lost_servers: u32,
     /// The changes that the last command suggested.
     pub(super) advice: Vec<Advice>,
 }
@@ -78,6 +80,7 @@ impl Site {
             value: Value::Unset,
             earlier_value: Value::Unknown,
             seeded_secret: None,
+            lost_servers: 0,
         })
     }
 

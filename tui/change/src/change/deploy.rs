@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::SystemTime};
 use driver_api::query::console::Workloads;
 use driver_client::DriverClient;
 use driver_protocol::{
-    Edit, RunView,
+    Edit, GroupView, RunView,
     history::{self, HistoryEntry, Preparation},
     query,
 };
@@ -143,6 +143,12 @@ impl Deploy {
             }
             return lines;
         };
+
+        let is_untried = |group: &GroupView| group.off > 0 && group.update.is_some();
+        if !is_held && own.result == Outcome::InProgress && view.groups.iter().any(is_untried) {
+            let name = name(own);
+            return vec![format!("{run}: {name} stays in progress until the stopped nodes start")];
+        }
         if !is_held || own.result == Outcome::Deployed {
             return vec![format!("{run}: {}", success(own, &history))];
         }
