@@ -215,8 +215,20 @@ impl InstallCopy {
             for entry in fs::read_dir(from)? {
                 let entry = entry?;
                 let name = entry.file_name();
-                if files == Files::Linked || name != BYTECODE {
-                    self.add(&entry.path(), to.join(name), &entry.metadata()?, files)?;
+                if files == Files::Copied && name == BYTECODE {
+                    continue;
+                }
+
+                // The spare has only files that the last setup has left alone.
+                let (from, to) = (entry.path(), to.join(name));
+                let is_plain = entry.file_type()?.is_file() && !may_name_install(&from);
+                if files == Files::Copied
+                    && is_plain
+                    && let Some(spare) = if_found(to.symlink_metadata())?
+                {
+                    self.lent.insert(to, Stamp::of(&spare));
+                } else {
+                    self.add(&from, to, &entry.metadata()?, files)?;
                 }
             }
         } else if source.is_symlink() {
@@ -257,9 +269,7 @@ impl InstallCopy {
 
     /// The text of a launcher or a path file that names the install, with the release in its place.
     fn relocated(&self, file: &Path, found: &Metadata) -> io::Result<Option<String>> {
-        let is_program =
-            file.parent().is_some_and(|folder| folder.ends_with("bin") || folder.ends_with(".bin"));
-        if found.len() > SCRIPT_BYTES_MAX || !(is_program || is_path_file(file)) {
+        if found.len() > SCRIPT_BYTES_MAX || !may_name_install(file) {
             return Ok(None);
         }
         let Ok(text) = String::from_utf8(fs::read(file)?) else { return Ok(None) };
@@ -269,6 +279,13 @@ impl InstallCopy {
         }
         Ok((moved != text && !text.contains('\0')).then_some(moved))
     }
+}
+
+/// True for a launcher or a path file.
+fn may_name_install(file: &Path) -> bool {
+    let is_program =
+        file.parent().is_some_and(|folder| folder.ends_with("bin") || folder.ends_with(".bin"));
+    is_program || is_path_file(file)
 }
 
 /// True for a file that adds folders to Python's search path.
