@@ -9,6 +9,7 @@ if [ $# = 0 ]; then
     cd "$(dirname "$0")/.."
     # Cargo calls this script again with the binary, wherever its target directory is.
     exec cargo run --locked --profile try --no-default-features \
+        --config "build.rustflags = ['--cap-lints=allow']" \
         --config "target.'cfg(unix)'.runner = ['sh', 'examples/demo.sh']"
 fi
 case $1 in
