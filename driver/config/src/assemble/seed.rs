@@ -68,7 +68,6 @@ impl Filler {
 
 /// True if `text` uses the variable `name` without a default.
 fn requires(text: &str, name: &str) -> bool {
-    // tidy: reads the syntax of variables
     text.strip_prefix("env:") == Some(name)
         || ["}", "?", ":?"].iter().any(|end| text.contains(&format!("${{{name}{end}")))
 }

@@ -124,7 +124,7 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
     all
 }
 
-/// True if the variable `name` is, or may be, the path of the project's SQLite file.
+/// True if the variable `name` is, or may be, the path of the project's database file.
 fn may_name_sqlite_file(name: &str, facts: &Facts) -> bool {
     // With this variable, the file can make the program leave SQLite.
     if facts.variables.contains("DB_CONNECTION") {

@@ -62,7 +62,7 @@ fn by_owner(sim: &mut Simulation, provider: &str, listing_fault: Option<ListingF
     let why = || Redacted::new("injected by the scenario");
     match listing_fault {
         Some(ListingFault::Slow(seconds)) if provider == OWN => {
-            sim.truth.slow_listing_ends = now + u64::from(seconds) * 1_000;
+            sim.truth.slow_listing_ends = now + seconds * 1_000;
         }
         None | Some(ListingFault::Slow(_)) => {}
         Some(ListingFault::Empty) => shown.clear(),
