@@ -157,7 +157,7 @@ fn a_rollback_cannot_return_to_a_release_whose_migration_has_not_completed() {
     unmigrated.fold_run_record(RunFact::Results(run.1.clone()));
     let to = |number| course_of_rollback(&unmigrated, &run.0, Kind::Rollback, &[], Some(number));
     assert_eq!(to(2).err(), Some(NoRollback::Unmigrated(2, group("migrate"))));
-    assert!(to(1).is_ok());
+    assert_eq!(to(1).err(), Some(NoRollback::OnlyJob(group("migrate"))));
 }
 
 #[test]
