@@ -31,7 +31,7 @@ pub struct StoredVariables {
     pub wiring: Wiring,
     /// The secrets that the driver reads only when it starts, such as the key of a provider.
     pub of_driver: BTreeSet<SecretRef>,
-    /// The last changes of `env`, oldest first. Releases cannot stand in for this: a change that
+    /// The last changes of `env`, oldest first. Releases do not record these: a change that
     /// replaces no node makes none, and a move takes only the newest version along.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,

@@ -44,7 +44,7 @@ pub(super) struct Node {
     edit: u32,
     /// The value of `env set`.
     pub(super) mode: Option<String>,
-    /// The release that it is told to be part of.
+    /// The release that its environment names.
     pub(super) release: Option<u64>,
 }
 

@@ -134,7 +134,7 @@ impl RunVariables {
         was_set
     }
 
-    /// A digest of each value of `env set` that no env file has, or that one cannot stand in for.
+    /// A digest of each value of `env set` that no env file has, or that an env file cannot replace.
     pub fn only_by_hand(&self, overrides: impl Fn(&str) -> bool) -> BTreeMap<&str, RevisionDigest> {
         let in_files: BTreeSet<_> =
             self.all_files().flat_map(|entries| digests(entries).into_values()).collect_tree();

@@ -1,4 +1,4 @@
-//! The test's own list of whole releases, against which `numbers` checks what a user is told.
+//! The test's own list of whole releases, against which `numbers` checks what is reported.
 //!
 //! An entry has what the operator asked for, and the code and the variable of every group afterwards.
 //! The list takes only the number of an entry from the driver, and uses none of its rules for releases.
@@ -113,7 +113,7 @@ pub(super) struct Entry {
     /// For a rollback, the entry whose code must return, if only one answer can be right.
     pub(super) target: Option<usize>,
     /// The entries that plain rollbacks return to one after the other, from the end. The last one has
-    /// the code that is in effect. It starts anew where releases have overlapped.
+    /// the code that is in effect. It restarts where releases have overlapped.
     pub(super) trail: Vec<usize>,
 }
 

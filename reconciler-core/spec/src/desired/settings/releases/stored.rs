@@ -61,7 +61,7 @@ impl ClusterShape {
             return self.with_old_history_adopted();
         }
 
-        // These stand in for damaged rows, so that the present releases are never lost.
+        // These replace damaged rows, so that the present releases are never lost.
         let mut found = BTreeMap::new();
         for old in take(&mut releases.old_list) {
             let release = old.into_release();
