@@ -20,6 +20,7 @@ mod node;
 pub mod outcome;
 pub mod platforms;
 mod python;
+pub mod runtimes;
 pub mod secrets;
 pub mod shell;
 pub mod template;
