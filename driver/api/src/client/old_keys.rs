@@ -168,6 +168,10 @@ fn first_new_key(file: &ClusterShape) -> Option<String> {
 /// The first release and the name of the newest thing in `file` that no declaration tells: a new
 /// value of an older key, a flag of the command, or a key that is stored under another name.
 fn new_value(file: &ClusterShape) -> Option<(&'static str, &'static str)> {
+    let mut mounts = file.groups().flat_map(|group| group.spec.volume_mounts());
+    if mounts.any(|mount| mount.file.is_some()) {
+        return Some(("0.1.5", "`:file` in `boot.volumes`"));
+    }
     if file.groups().any(|group| group.spec.container().service_names.is_some()) {
         return Some(("0.1.4", "`service_names`"));
     }

@@ -237,7 +237,7 @@ tables! {
         #[sample(Visible, "group.web.boot.user = '65534'")]
         user("0.1.1", Applied, Restored, PROCESS_CONTROL): TEXT_OR_NUMBER
             => Node(|spec| text(spec.settings().user?)),
-        /// The volumes to mount: `data`, or in a container `data:/srv` or `data:/srv:ro`.
+        /// The volumes to mount: `data`, or in a container `data:/srv`, `data:/srv:ro`, or `db:/app/site.db:file` for one file.
         volumes("0.1.1", Applied, Restored, VOLUMES):
             Several(&Either(&[Text, Table(&VOLUME_MOUNT)])),
         /// The networks that the container joins, or one of `host`, `none` and `bridge`.

@@ -16,7 +16,7 @@ use crate::{
     engine::events::with_why,
     lease::{
         create_request::{ContainerSpec, HelperCommand},
-        secret_files,
+        links, secret_files,
     },
     logs::tail::tail,
     network::{connect_rest, shared},
@@ -69,6 +69,7 @@ pub(crate) async fn create_helper(
     let networks = spec.helper_networks(what)?.unwrap_or_default();
     connect_rest(provider, &networks, &id, &[], limit).await?;
     secret_files::upload(provider, (spec.request, spec.data), &id, limit).await?;
+    links::upload(&provider.engine, &spec.request.spec, &id, limit).await?;
     Ok(id)
 }
 

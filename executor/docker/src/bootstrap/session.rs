@@ -28,6 +28,7 @@ use crate::{
     lease::{
         create_request::{ContainerSpec, HelperCommand},
         lifecycle::remove,
+        links,
         ownership::owned_containers,
         secret_files,
     },
@@ -68,6 +69,8 @@ pub(crate) async fn start(
     same_secrets(provider, start, &node).map_err(failed)?;
     let spec = (&start.request, identity.data.as_ref());
     secret_files::upload(provider, spec, &node.id, ctx.deadline).await.map_err(failed)?;
+    let linked = links::upload(&provider.engine, &start.request.spec, &node.id, ctx.deadline);
+    linked.await.map_err(failed)?;
     let mut progress = Progress { sink, seq: 0 };
     if let Err(problem) = verify(provider, ctx, start, &identity, &mut progress).await {
         let failure = problem.failure();

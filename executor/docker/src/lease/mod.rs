@@ -6,6 +6,7 @@ pub(crate) mod created_cache;
 pub(crate) mod inspect;
 pub(super) mod interruptions;
 pub(crate) mod lifecycle;
+pub(crate) mod links;
 pub(crate) mod mounts;
 pub(crate) mod ownership;
 pub(crate) mod ports;

@@ -167,7 +167,7 @@ fn engine_gaps(spec: &NodeSpec) -> [Gap; 4] {
     ]
 }
 
-fn gaps(spec: &NodeSpec) -> [Gap; 12] {
+fn gaps(spec: &NodeSpec) -> [Gap; 13] {
     let (own, node, networks) = (spec.container(), spec.settings(), spec.network_attachments());
     let is_local = |source: &_| matches!(source, MountSource::Bind(path) if !path.starts_with('/'));
     let has_local_bind = own.mounts.values().any(|mount| is_local(&mount.source));
@@ -183,7 +183,14 @@ fn gaps(spec: &NodeSpec) -> [Gap; 12] {
     let mut check = own.healthcheck.iter().flat_map(|check| &check.test);
     let checks_with_secret = check.any(|word| word.contains("{secret:"));
     let runs_own_binary = spec.boot.command.first().is_some_and(|it| it == "{levelhead}");
+    let links_file = spec.volume_mounts().iter().any(|mount| mount.file.is_some());
     [
+        (
+            links_file,
+            "volumes",
+            "a volume for one file",
+            "keep the file in a folder that has a volume",
+        ),
         (
             has_local_bind,
             "mounts",

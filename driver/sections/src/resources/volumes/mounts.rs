@@ -17,14 +17,13 @@ use crate::{boot::source::below_source, parsed_group::ParsedGroup};
 /// The maximum number of volumes per node. Each is checked before every start.
 const MOUNTS_MAX: usize = 64;
 
-/// A container gets a volume without a `path` in this directory.
-const DEFAULT_DIR: &str = "/volumes";
-
 /// An entry as it is written.
 struct Written<'d> {
     name: &'d str,
     path: Option<&'d str>,
     read_only: bool,
+    /// True if `path` is one file.
+    is_file: bool,
 }
 
 /// Reads the mounts of a group. `declared` has the names of all volumes.
@@ -71,14 +70,19 @@ fn items<'d>(boot: &Section<'d>, out: &mut Report) -> Vec<&'d Spanned<DeValue<'d
     items.iter().take(MOUNTS_MAX).collect()
 }
 
-/// Reads a table, or `NAME[:PATH][:ro]`.
+/// Reads a table, `NAME[:PATH][:ro]` or `NAME:PATH:file`.
 fn written<'d>(item: &'d Spanned<DeValue<'d>>, out: &mut Report) -> Option<Written<'d>> {
     if item.get_ref().as_table().is_some() {
         let table = Section::open(item, &keys::VOLUME_MOUNT, out);
         table.require("name", "add the name of a [volume.NAME], such as `name = \"data\"`", out);
         let path = table.text("path", out).map(|path| path.value);
         let read_only = table.flag("read_only", out);
-        return Some(Written { name: table.text("name", out)?.value, path, read_only });
+        return Some(Written {
+            name: table.text("name", out)?.value,
+            path,
+            read_only,
+            is_file: false,
+        });
     }
     let whole = text(item, "a string such as \"data:/data\", or a table", out)?.value;
     let (rest, read_only) = match whole.rsplit_once(':') {
@@ -86,12 +90,15 @@ fn written<'d>(item: &'d Spanned<DeValue<'d>>, out: &mut Report) -> Option<Writt
         Some(_) | None => (whole, false),
     };
     let (name, path) = rest.split_once(':').map_or((rest, None), |(name, at)| (name, Some(at)));
+    if !read_only && let Some(file) = path.and_then(|path| path.strip_suffix(":file")) {
+        return Some(Written { name, path: Some(file), read_only, is_file: true });
+    }
     if let Some((path, mode)) = path.and_then(|path| path.split_once(':')) {
         let hint = format!("write \"{name}:{path}\" or \"{name}:{path}:ro\"");
         out.push(Diagnostic::new(item.span(), format!("unknown mount option `{mode}`")).hint(hint));
         return None;
     }
-    Some(Written { name, path, read_only })
+    Some(Written { name, path, read_only, is_file: false })
 }
 
 /// Returns the mount, or an error message and a hint.
@@ -121,7 +128,11 @@ fn mount(
         return Err((format!("volume `{name}` is not declared"), hint));
     }
     let path = match written.path {
-        None => in_container.then(|| format!("{DEFAULT_DIR}/{name}")),
+        None => in_container.then(|| VolumeMount::default_path(&parsed)),
+        // In a release, a path that is a file needs no mark.
+        Some(file) if in_container && written.is_file => {
+            return Ok(VolumeMount::for_file(parsed, container_path(file)?));
+        }
         Some(path) if in_container => Some(container_path(path)?),
         Some(path) if has_source && below_source(path).is_some_and(|path| path != ".") => {
             below_source(path)
@@ -152,8 +163,14 @@ fn container_path(path: &str) -> Result<String, (String, String)> {
 }
 
 fn clash(earlier: &At<VolumeMount>, mount: &At<VolumeMount>) -> Option<Diagnostic> {
-    let (message, hint) = match &mount.value.path {
-        Some(path) if earlier.value.path == mount.value.path => {
+    let has_same_path = earlier.value.path == mount.value.path;
+    let has_file = earlier.value.file.is_some() || mount.value.file.is_some();
+    let (message, hint) = match mount.value.written_path() {
+        Some(_) if has_file && earlier.value.name == mount.value.name => (
+            format!("volume `{}` keeps one file", mount.value.name),
+            "give each path its own volume",
+        ),
+        Some(path) if has_same_path || earlier.value.written_path() == Some(path) => {
             (format!("two volumes are mounted at `{path}`"), "give one of them another path")
         }
         None if earlier.value.name == mount.value.name => {

@@ -26,16 +26,41 @@ pub struct VolumeMount {
     pub path: Option<String>,
     /// True if the node does not write to it.
     pub read_only: bool,
+    /// A path in a container that links to the file of the same name in the volume.
+    #[doc(hidden)]
+    pub file: Option<String>,
 }
 
 impl VolumeMount {
+    /// The mount point in a container, unless the file names another.
+    #[doc(hidden)]
+    pub fn default_path(name: &ResourceName) -> String {
+        format!("/volumes/{name}")
+    }
+
+    /// A mount that keeps one `file` of a container, such as a database beside the code.
+    #[doc(hidden)]
+    pub fn for_file(name: ResourceName, file: String) -> Self {
+        let path = Some(Self::default_path(&name));
+        Self { name, path, read_only: false, file: Some(file) }
+    }
+
+    /// The path under which the program writes the volume's content.
+    #[doc(hidden)]
+    pub fn written_path(&self) -> Option<&String> {
+        self.file.as_ref().or(self.path.as_ref())
+    }
+
     /// A mount for reading and writing.
     pub const fn new(name: ResourceName, path: Option<String>) -> Self {
-        Self { name, path, read_only: false }
+        Self { name, path, read_only: false, file: None }
     }
 
     /// `NAME:PATH:MODE`. Only the path can contain a colon.
     fn stored(&self) -> String {
+        if let Some(file) = &self.file {
+            return format!("{}:{file}:file", self.name);
+        }
         let mode = if self.read_only { "ro" } else { "rw" };
         format!("{}:{}:{mode}", self.name, self.path.as_deref().unwrap_or_default())
     }
@@ -43,8 +68,11 @@ impl VolumeMount {
     fn from_stored(text: &str) -> Option<Self> {
         let (name, rest) = text.split_once(':')?;
         let (path, mode) = rest.rsplit_once(':')?;
+        if mode == "file" {
+            return Some(Self::for_file(name.parse().ok()?, path.to_owned()));
+        }
         let path = (!path.is_empty()).then(|| path.to_owned());
-        Some(Self { name: name.parse().ok()?, path, read_only: mode == "ro" })
+        Some(Self { name: name.parse().ok()?, path, read_only: mode == "ro", file: None })
     }
 }
 
@@ -88,8 +116,9 @@ impl NodeSpec {
     /// The same spec with these volumes. Their order does not matter.
     #[must_use]
     pub fn with_volume_mounts(mut self, mounts: &[VolumeMount]) -> Self {
-        let key =
-            |mount: &VolumeMount| mount.path.clone().unwrap_or_else(|| mount.name.to_string());
+        let key = |mount: &VolumeMount| {
+            mount.written_path().cloned().unwrap_or_else(|| mount.name.to_string())
+        };
         self.set_settings_in("volumes", mounts.iter().map(|mount| (key(mount), mount.stored())));
         self
     }
