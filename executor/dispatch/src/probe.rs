@@ -21,6 +21,7 @@ use reconciler_model::{
 
 use super::{
     dispatcher::Dispatcher,
+    queries::listeners::with_listeners,
     report::Report,
     shared::Shared,
     throttle::{
@@ -53,6 +54,14 @@ pub struct Probing {
     pub probe: Arc<Probe>,
 }
 
+/// How much the failure of a network probe reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    Plain,
+    /// Also the addresses on which the workload listens, which costs a call to the provider.
+    Listeners,
+}
+
 impl Dispatcher {
     /// Runs a probe. The result is a [`Report::Probed`], even if the probe could not be run.
     pub fn probe(&self, probing: Probing) {
@@ -67,6 +76,18 @@ impl Dispatcher {
         options: Option<Arc<ProbeOptions>>,
         secrets: &Secrets,
     ) {
+        self.probe_in_detail(probing, options, secrets, Detail::Plain);
+    }
+
+    /// Like [`Self::probe_with`], and says how much a failure reports.
+    #[doc(hidden)]
+    pub fn probe_in_detail(
+        &self,
+        probing: Probing,
+        options: Option<Arc<ProbeOptions>>,
+        secrets: &Secrets,
+        detail: Detail,
+    ) {
         let options = options.map(|options| (options, secrets.clone()));
         let shared = Arc::clone(&self.shared);
         if shared.is_closed() {
@@ -74,7 +95,12 @@ impl Dispatcher {
         }
         task::spawn(async move {
             let answer = match shared.providers.get(&probing.provider).cloned() {
-                Some(throttled) => run_probe(&shared, &throttled, &probing, options).await,
+                Some(throttled) => match run_probe(&shared, &throttled, &probing, options).await {
+                    ProbeAnswer::Failed(why) if detail == Detail::Listeners => {
+                        ProbeAnswer::Failed(with_listeners(&throttled, &probing, why).await)
+                    }
+                    answer => answer,
+                },
                 None => unknown("the provider does not exist"),
             };
             report_result(&shared, probing, answer);
@@ -128,7 +154,7 @@ async fn run_probe(
 }
 
 /// Runs an HTTP or TCP probe. An error says why it could not be run.
-async fn network_probe(
+pub(crate) async fn network_probe(
     throttled: &ThrottledProvider,
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,

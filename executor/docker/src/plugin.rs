@@ -350,6 +350,24 @@ impl Warnings for DockerPlugin {
         Box::pin(written::of_nodes(&self.provider.storage, nodes))
     }
 
+    fn listeners(
+        &self,
+        lease: LeaseFacts,
+        _workload: ProviderMetadata,
+    ) -> BoxFuture<'_, Option<Vec<std::net::SocketAddr>>> {
+        Box::pin(async move {
+            let (engine, id) = (&self.provider.engine, lease.id.as_str());
+            let limit = executor_docker_engine::Engine::inspect_deadline();
+            let found = engine.get(format!("/containers/{id}/json"), limit).await.ok()?;
+
+            // On the host's network, it would be the addresses of every program.
+            if !engine.host.is_here() || found["HostConfig"]["NetworkMode"] == "host" {
+                return None;
+            }
+            executor_os::listeners::of_container(found["State"]["Pid"].as_i64()?, id)
+        })
+    }
+
     fn stale(&self) -> Option<Arc<Notify>> {
         Some(Arc::clone(&self.provider.storage.warnings_stale))
     }

@@ -21,6 +21,7 @@ pub mod identity;
 #[cfg(target_os = "linux")]
 mod inotify;
 pub mod limits;
+pub mod listeners;
 pub mod login;
 pub mod machine;
 pub mod mark_file;

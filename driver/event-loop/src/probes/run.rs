@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use driver_mailbox::attach::is_attached;
 use driver_operations::rollback::Check;
-use executor_dispatch::Probing;
+use executor_dispatch::{Detail, Probing};
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
     desired::{ClusterShape, JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
@@ -26,6 +26,9 @@ use crate::{agents::registry::Agents, context::Context};
 
 /// The shortest delay before the readiness probe of a starting node is repeated.
 const EARLY_RETRY_MIN: Millis = Millis::new(100);
+
+/// Most programs have opened their port by then, so an ordinary start costs no search for it.
+const LISTENERS_AFTER: Millis = Millis::new(3_000);
 
 type Workload = (LogicalNodeId, AttemptId, SessionId);
 
@@ -94,7 +97,9 @@ impl Probes {
         if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
             self.probe_via_agent(cx, agents, target, options);
         } else if let Some(probing) = probing(cx.controller.shape(), &target, record) {
-            cx.dispatcher.probe_with(probing, options, cx.controller.providers().secrets());
+            let detail = detail(record, &probing, cx.now());
+            let secrets = cx.controller.providers().secrets();
+            cx.dispatcher.probe_in_detail(probing, options, secrets, detail);
         }
     }
 
@@ -146,6 +151,22 @@ impl Probes {
             cx.facts.set_trigger("probe");
             cx.facts.push(Fact::Probed { slot: check.slot, attempt, session, kind, probe, answer });
         }
+    }
+}
+
+/// A node that is late to get ready, or is about to be given up, is asked where it listens.
+fn detail(record: &NodeRecord, probing: &Probing, now: Timestamp) -> Detail {
+    if record.is_ready() {
+        return Detail::Plain;
+    }
+
+    let failures = record.probe_status(probing.kind).map_or(0, |status| status.failures);
+    let is_last_try =
+        probing.kind != ProbeKind::Readiness && failures + 1 >= probing.probe.failures;
+    if is_last_try || now.since(record.since) >= LISTENERS_AFTER {
+        Detail::Listeners
+    } else {
+        Detail::Plain
     }
 }
 

@@ -2,5 +2,6 @@
 
 pub(super) mod access;
 pub(super) mod images;
+pub(crate) mod listeners;
 pub(crate) mod prepare;
 mod warnings;

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::ready,
+    net::SocketAddr,
     sync::Arc,
 };
 
@@ -10,7 +11,7 @@ use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus},
     id::{GroupId, ResourceKind, RevisionDigest, Uuid},
-    observed::{GpuSurveys, LeaseFacts, LeaseId},
+    observed::{GpuSurveys, LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
 };
 use tokio::sync::Notify;
@@ -212,10 +213,20 @@ pub trait Warnings: Send + Sync {
     /// a few seconds.
     fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>>;
 
-    /// Reports the files in these containers. That takes too long to be part of [`Self::current`].
+    /// Reports the files that these nodes wrote. That takes too long to be part of [`Self::current`].
     #[doc(hidden)]
     fn written(&self, _nodes: Vec<super::Replaced>) -> BoxFuture<'_, Vec<Warning>> {
         Box::pin(ready(Vec::new()))
+    }
+
+    /// The TCP addresses on which a workload listens, as it sees them. `None` if they are unknown.
+    #[doc(hidden)]
+    fn listeners(
+        &self,
+        _lease: LeaseFacts,
+        _workload: ProviderMetadata,
+    ) -> BoxFuture<'_, Option<Vec<SocketAddr>>> {
+        Box::pin(ready(None))
     }
 
     /// Gets `notify_one` whenever the warnings may have changed. With `None`, the default, they are
