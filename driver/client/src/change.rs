@@ -93,9 +93,8 @@ impl Offline {
         {
             job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
-        let replaced = job.replaced_containers();
         job.add_warnings(
-            driver_event_loop::requests::handlers::written_files(replaced, &providers).await,
+            driver_planner::plan::written::ask(job.replaced_nodes(), &providers).await,
         );
         let (view, (base, target)) = (job.view()?, job.shapes_to_check());
         driver_gateway::check(base, target, &providers, (options.clock)()).await?;

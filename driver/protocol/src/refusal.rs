@@ -59,6 +59,8 @@ pub enum RefusalCode {
     SupplyCheck,
     /// A secret that the plan needs cannot be read.
     SecretUnavailable,
+    /// The deploy would leave a database outside a volume behind. `advice` says how to keep it.
+    DatabaseLeftBehind { advice: Vec<String> },
     /// The nodes do not fit on the hosts or the provider.
     NoCapacity,
     /// A fixed port is taken.

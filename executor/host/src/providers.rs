@@ -87,7 +87,7 @@ impl Runner {
         built.as_deref().map_err(|why| io::Error::other(why.clone()))
     }
 
-    fn runs_containers(&self) -> bool {
+    pub(super) fn runs_containers(&self) -> bool {
         self.factory.runs_containers()
     }
 }

@@ -76,6 +76,13 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             reply(all)
         }
         Query::Written(nodes) => reply(written(host, nodes).await?),
+        Query::Listeners(mut lease, workload) => {
+            let provider = host.unstamp(&mut lease)?.provider()?;
+            match provider.abilities().warnings {
+                Some(warnings) => reply(warnings.listeners(lease, workload).await),
+                None => reply(()),
+            }
+        }
         Query::ListData => {
             let mut all = Vec::new();
             for runner in host.in_use() {
@@ -103,13 +110,17 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
     }
 }
 
-async fn written(host: &Host, mut nodes: Vec<Replaced>) -> io::Result<Vec<Warning>> {
-    for node in &mut nodes {
-        host.unstamp(&mut node.lease)?;
+async fn written(host: &Host, nodes: Vec<Replaced>) -> io::Result<Vec<Warning>> {
+    let mut reports = Vec::new();
+    for runner in host.in_use() {
+        let mut own = nodes.clone();
+        own.retain(|node| node.request.spec.shape.image.is_some() == runner.runs_containers());
+
+        if let Some(warnings) = runner.provider()?.abilities().warnings {
+            reports.extend(warnings.written(own).await);
+        }
     }
-    let provider = host.runner(true)?.provider()?;
-    let Some(warnings) = provider.abilities().warnings else { return Ok(Vec::new()) };
-    Ok(warnings.written(nodes).await)
+    Ok(reports)
 }
 
 /// Waits for the exit of `workload`, or of the one that a standing order has put in its place.

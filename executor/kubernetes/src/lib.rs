@@ -13,7 +13,7 @@
 //! - `resource` maps volumes to claims, and networks and services to Services.
 //! - `platform` runs the driver's Pod, and reviews a file before its plan.
 //!
-//! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-output`,
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-os`, `executor-output`,
 //! `executor-plugin`, `executor-secret`, `executor-util`, `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

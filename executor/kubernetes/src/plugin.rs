@@ -276,6 +276,14 @@ impl Warnings for KubernetesPlugin {
         Box::pin(written::of_nodes(&self.cluster, nodes))
     }
 
+    fn listeners(
+        &self,
+        lease: LeaseFacts,
+        _workload: ProviderMetadata,
+    ) -> BoxFuture<'_, Option<Vec<std::net::SocketAddr>>> {
+        Box::pin(async move { written::listeners(&self.cluster, lease.id.as_str()).await })
+    }
+
     fn stale(&self) -> Option<Arc<Notify>> {
         Some(self.cluster.cache.troubles_changed())
     }

@@ -3,14 +3,14 @@
 //! A call that writes files or waits runs on a blocking thread. A call that has
 //! started runs to completion even if its caller stops waiting, so no effect is left half done.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use executor_os::identity::Process;
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     Fencing, Gpus, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
-    ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
-    StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus, permit::Permit,
+    ProviderEnv, ProviderPlugin, ProvisionPlugin, Replaced, ResourceDirectory, SessionSink,
+    StageSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus, permit::Permit,
 };
 use executor_util::task::spawn_blocking;
 use reconciler_model::{
@@ -328,6 +328,26 @@ impl Warnings for ProcessPlugin {
         let found = on_blocking_thread(&self.provider, |provider| {
             let found = provider.written.warnings(&provider.env.state_dir);
             found.inspect_err(|error| tracing::debug!(%error, "cannot read the releases")).ok()
+        });
+        Box::pin(async move { found.await.ok().flatten() })
+    }
+
+    fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        let unknown = Replaced::unknown(&nodes);
+        let found = on_blocking_thread(&self.provider, move |provider| {
+            let found = crate::source::written::of_nodes(&provider.env.state_dir, &nodes);
+            found.inspect_err(|error| tracing::warn!(%error, "cannot list the files of nodes")).ok()
+        });
+        Box::pin(async move { found.await.ok().flatten().unwrap_or(unknown) })
+    }
+
+    fn listeners(
+        &self,
+        _lease: LeaseFacts,
+        workload: ProviderMetadata,
+    ) -> BoxFuture<'_, Option<Vec<SocketAddr>>> {
+        let found = on_blocking_thread(&self.provider, move |_| {
+            executor_os::listeners::of_tree(&Process::from_handle(&workload)?)
         });
         Box::pin(async move { found.await.ok().flatten() })
     }

@@ -67,6 +67,24 @@ impl Changes {
         }
         data
     }
+
+    /// The databases among the files of [`Self::data`], which are below `dir`.
+    pub fn databases(&self, dir: &Path) -> io::Result<WrittenFiles> {
+        let mut databases = WrittenFiles::default();
+        for file in &self.files {
+            if !file.metadata.is_file() || WrittenFiles::is_scratch(&file.path) {
+                continue;
+            }
+
+            // The node may have removed it since.
+            let Some(content) = if_found(fs::File::open(dir.join(&file.path)))? else { continue };
+            if WrittenFiles::is_database(content)? {
+                let name = WrittenFiles::database_of(&file.path).to_string_lossy();
+                databases.insert(name.into_owned(), file.metadata.len());
+            }
+        }
+        Ok(databases)
+    }
 }
 
 impl Trees {

@@ -521,7 +521,10 @@ impl Usage for SshProvider {
 }
 
 async fn written_on(host: Host, mut nodes: Vec<Replaced>) -> Vec<Warning> {
-    nodes.retain(|node| host_of(&node.lease) == Some(&*host.name));
+    nodes.retain(|node| {
+        let own = node.lease.as_ref().and_then(host_of).or(node.request.spec.site());
+        own == Some(&*host.name)
+    });
     if nodes.is_empty() { Vec::new() } else { host.remote.written(nodes).await }
 }
 
@@ -538,6 +541,16 @@ impl Warnings for SshProvider {
         Box::pin(async move {
             let found = self.hosts.each(|host| written_on(host, nodes.clone())).await;
             found.into_iter().filter_map(|(_, warnings)| warnings).flatten().collect()
+        })
+    }
+
+    fn listeners(
+        &self,
+        lease: LeaseFacts,
+        workload: ProviderMetadata,
+    ) -> BoxFuture<'_, Option<Vec<std::net::SocketAddr>>> {
+        Box::pin(async move {
+            self.hosts.of_lease(&lease).ok()?.remote.listeners(lease, workload).await
         })
     }
 

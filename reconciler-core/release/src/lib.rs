@@ -26,6 +26,7 @@ mod stage;
 mod target;
 mod turn;
 mod values;
+mod written;
 
 pub use self::{
     atomic::{failed_release, going_back_together, jobs_released_with},
@@ -43,6 +44,7 @@ pub use self::{
     target::{course_of_reversal, course_of_rollback},
     turn::{Busy, busy, is_in_effect, newer_release},
     values::tries_only_variables,
+    written::{keeps_databases, same_directory, starts_afresh, writers},
 };
 pub use crate::desired::settings::{
     code::{BUILT_REGISTRY, Install, Source, UNBUILT},

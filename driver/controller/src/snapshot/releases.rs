@@ -74,6 +74,8 @@ impl Snapshot {
                 Written::InUse(_)
                 | Written::InContainer(_)
                 | Written::InPod(_)
+                | Written::Databases(_)
+                | Written::Unknown
                 | Written::Missing(_),
             )
             | None => None,

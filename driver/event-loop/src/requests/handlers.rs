@@ -1,9 +1,6 @@
 //! Answers requests to plan and apply. Slow work runs outside the event loop.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::BTreeSet;
 
 use checkpoint::{
     local::{make_dir, paths::StatePaths},
@@ -14,19 +11,16 @@ use driver_mailbox::message::{Checked, DeferredApply, Message, Request, Responde
 use driver_planner::plan::{
     deploy::FollowedTags,
     prerequisites::{Checks, MissingPrerequisite},
+    written,
 };
 use driver_protocol::{
     Accepted, Change, DevEnd, Edit, Plan, Refusal, RefusalKind,
     refusal::refuse,
     requester::{Consent, Requester},
 };
-use executor_plugin::{Provider, Replaced, Warning};
 use executor_util::task::{self, spawn_blocking};
 use reconciler_core::{
-    desired::ClusterShape,
-    id::{GroupId, ProviderName},
-    plan::DeleteVolumes,
-    time::Timestamp,
+    desired::ClusterShape, id::GroupId, plan::DeleteVolumes, time::Timestamp,
     tree::CollectTree as _,
 };
 use tokio::sync::oneshot;
@@ -62,20 +56,6 @@ pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Req
     None
 }
 
-/// Asks the providers for the files in the containers that a plan replaces.
-pub async fn written_files(
-    replaced: BTreeMap<ProviderName, Vec<Replaced>>,
-    providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
-) -> Vec<Warning> {
-    let mut all = Vec::new();
-    for (name, nodes) in replaced {
-        if let Some(warnings) = providers.get(&name).and_then(|found| found.abilities().warnings) {
-            all.extend(warnings.written(nodes).await);
-        }
-    }
-    all
-}
-
 /// Plans `change` on a blocking thread, because a large plan must not delay passes.
 pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
     let controller = &cx.controller;
@@ -99,7 +79,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         let (found, warnings) = looked_up.await.map_err(interrupted)?;
         job.add_warnings(warnings);
         job.set_images(found)?;
-        job.add_warnings(written_files(job.replaced_containers(), &access.providers()).await);
+        job.add_warnings(written::ask(job.replaced_nodes(), &access.providers()).await);
 
         let (sender, verdicts) = oneshot::channel();
         verify(job.images.to_verify(), Box::new(|verdicts| drop(sender.send(verdicts))));
@@ -223,10 +203,18 @@ pub(crate) fn check_prerequisite(
                     if let Err(refusal) = result.and_then(|()| backup.map_or(Ok(()), back_up)) {
                         return send(Err(refusal));
                     }
-                    send(Ok(Checks { images, is_complete: true, prepared: None }));
+                    send(Ok(Checks { images, is_complete: true, ..Checks::default() }));
                 };
                 // The simulator needs a fixed order of tasks, which another thread would change.
                 if reads_files { drop(spawn_blocking(finish)) } else { finish() }
+            });
+        }
+        MissingPrerequisite::Files { nodes, checked } => {
+            let providers = cx.dispatcher.access().providers();
+            #[expect(clippy::disallowed_methods, reason = "each provider has its own timeout")]
+            task::spawn(async move {
+                let written = Some(written::ask(nodes, &providers).await);
+                send(Ok(Checks { written, ..checked }));
             });
         }
     }

@@ -25,3 +25,4 @@ mod supply;
 pub(crate) mod to_view;
 mod unchecked;
 pub mod update_control;
+pub mod written;

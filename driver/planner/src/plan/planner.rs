@@ -10,7 +10,7 @@ use driver_protocol::{
     Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Rights,
     plan::bindings::Bindings, refusal::refuse, requester::Frontend,
 };
-use executor_plugin::{ImageRequest, ImageResponse, Preparation, Replaced, Warning};
+use executor_plugin::{ImageRequest, ImageResponse, Preparation, Warning};
 use executor_secret::Secrets;
 use reconciler_core::{
     cost::{Forecast, Ledger},
@@ -50,6 +50,7 @@ use super::{
     to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
     unchecked::Unchecked,
     update_control::pauses,
+    written,
 };
 use crate::{
     capacity::{self, Declared},
@@ -101,6 +102,8 @@ pub struct PlanJob {
     /// The groups that the hash covers, once the plan is made.
     coverage: OnceLock<Coverage>,
     sets_variables: bool,
+    /// Set if a database outside a volume refuses the plan. It says how the user can overrule that.
+    database_guard: Option<&'static str>,
     /// True for a rollback.
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
@@ -167,12 +170,17 @@ impl PlanJob {
         self
     }
 
-    /// The containers whose files the plan names, by provider. Their reports are warnings.
-    pub fn replaced_containers(&self) -> BTreeMap<ProviderName, Vec<Replaced>> {
+    /// The nodes whose files the plan names. Their reports are warnings.
+    pub fn replaced_nodes(&self) -> written::Nodes {
         match self.rights {
-            Rights::Full => release_notes::replaced_containers(&self.cluster, &self.target),
-            Rights::ReadOnly => BTreeMap::new(),
+            Rights::Full => written::nodes(&self.cluster, &self.target, release::starts_afresh),
+            Rights::ReadOnly => written::Nodes::new(),
         }
+    }
+
+    fn check_databases(&self, reports: &[Warning]) -> Result<(), Refusal> {
+        let Some(way_past) = self.database_guard else { return Ok(()) };
+        written::check_databases(reports, &self.cluster, &self.target, way_past)
     }
 
     pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
@@ -193,7 +201,7 @@ impl PlanJob {
         plan: LifecyclePlan,
         instead: Option<Box<Plan>>,
         checked: Checks,
-    ) -> Approval {
+    ) -> Result<Approval, Refusal> {
         let is_deferred = self.face == Frontend::File && self.outside_window.is_some();
         let (secrets, backs_up) = (self.needs(&plan), self.loses_history() && !is_deferred);
         let mut machines = releases::preparations([&self.base, &self.target], self.placed.get());
@@ -201,27 +209,31 @@ impl PlanJob {
         let is_ready = secrets.is_empty() && checked.images.locks().is_empty() && !backs_up;
         if !checked.is_complete && !is_ready {
             let images = checked.images;
-            return Approval::Needs(MissingPrerequisite::LockAndSecrets {
-                images,
-                secrets,
-                backs_up,
-            });
+            let missing = MissingPrerequisite::LockAndSecrets { images, secrets, backs_up };
+            return Ok(Approval::Needs(missing));
         }
         if !machines.is_empty() {
             let checks = Checks { is_complete: true, prepared: Some(plan.hash), ..checked };
-            return Approval::Prepare {
-                target: Arc::clone(&self.target),
-                machines,
-                checks,
-                instead,
-            };
+            let target = Arc::clone(&self.target);
+            return Ok(Approval::Prepare { target, machines, checks, instead });
         }
-        Approval::Approved {
+
+        // This comes last, because a node may make its database while a question is open or a setup runs.
+        if self.database_guard.is_some() {
+            let nodes = self.replaced_nodes();
+            match &checked.written {
+                Some(reports) => self.check_databases(reports)?,
+                None if nodes.is_empty() => {}
+                None => return Ok(Approval::Needs(MissingPrerequisite::Files { nodes, checked })),
+            }
+        }
+
+        Ok(Approval::Approved {
             plan: Box::new(plan),
             verdicts: self.images.supply.verdicts().to_vec(),
             effects: SideEffects { is_prepared: checked.prepared.is_some(), ..self.side_effects() },
             instead,
-        }
+        })
     }
 
     /// True if the run has a history, and the plan lowers `[retention]` for it.
@@ -330,6 +342,7 @@ impl PlanJob {
     pub fn view(&self) -> Result<Plan, Refusal> {
         let plan = self.plan()?;
         let demanded = self.demanded(&plan)?;
+        self.check_databases(&self.warnings)?;
         let mut secrets = self.needs(&plan);
         let mut unchecked = self.unchecked.clone();
         if self.rights == Rights::ReadOnly {
@@ -408,8 +421,7 @@ impl PlanJob {
         release_notes::add_retries(&mut view, &self.retries);
         release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
         release_notes::add_changed_links(&mut view, &self.base, &self.target);
-        release_notes::add_written_files(&mut view, &self.warnings, &self.cluster, &self.target);
-        release_notes::add_container_files(&mut view, &self.warnings, &self.cluster, &self.target);
+        written::add_notes(&mut view, &self.warnings, &self.cluster, &self.target);
         view.empty &=
             self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();
         // A recovery changes its operation even if no step follows.
@@ -419,6 +431,15 @@ impl PlanJob {
         view.empty &= self.base.supply() == self.target.supply();
         view
     }
+}
+
+/// Only deploys are guarded, so that nothing keeps a user from a rollback or a repair.
+fn database_guard(edit: &Edit, live: &ClusterShape) -> Option<&'static str> {
+    if let Edit::File { shape, .. } = edit {
+        return release::keeps_databases(shape).then_some("add --force");
+    }
+    let is_guarded = matches!(edit, Edit::Variables(_)) && live.run_settings().keep_databases;
+    is_guarded.then_some("first deploy the file without `keep_databases`")
 }
 
 /// The changes that a plan makes besides its target and its steps.
@@ -573,6 +594,7 @@ impl Planner {
             new_secrets: NewSecrets::of(edit, state.shape, &target),
             named: coverage::named_groups(state, edit),
             coverage: OnceLock::new(),
+            database_guard: database_guard(edit, state.shape),
             sets_variables: matches!(edit, Edit::Variables(_)),
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),

@@ -53,7 +53,7 @@ impl Planner {
         }
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         let instead = (!consent.is_to(&plan)).then(|| Box::new(job.view_of(&plan)));
-        Ok(job.approve(plan, instead, checked))
+        job.approve(plan, instead, checked)
     }
 
     /// Approves a confirmed change whose machines are prepared. Its target is the same, whatever has
@@ -73,7 +73,7 @@ impl Planner {
         let mut plan = job.plan()?;
         // A client looks for the hash that it has confirmed among the used ones.
         plan.hash = checked.prepared.unwrap_or(plan.hash);
-        Ok(job.approve(plan, None, checked))
+        job.approve(plan, None, checked)
     }
 
     /// Approves the current plan of `edit` without a hash, for a file that is applied
@@ -98,6 +98,6 @@ impl Planner {
         let plan = job.plan()?;
         crate::job_notes::check_reload(&plan, state.cluster, job.target())?;
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
-        Ok(job.approve(plan, None, checked))
+        job.approve(plan, None, checked)
     }
 }

@@ -38,6 +38,7 @@ pub fn read(
     let deploy = root.sub("deploy", &keys::DEPLOY, out);
     settings.atomic = deploy.flag("atomic", out);
     settings.strict = deploy.flag("strict", out);
+    settings.keep_databases = deploy.flag("keep_databases", out);
     match deploy.text("env", out) {
         Some(word) if word.value == "server" => settings.env_on_server = true,
         Some(word) if word.value != "checkout" => {

@@ -285,6 +285,8 @@ defects! {
     RollbackTooFar => "rollback-is-exact",
     /// The file's `deploy.strict` is not read.
     StrictIgnored => "rollback-is-exact",
+    /// The file's `deploy.keep_databases` is not read.
+    DatabaseIgnored => "database-kept",
     /// `history` says that each rollback has returned to the first release.
     NumberMisreported => "numbers-are-true",
     /// A provider does not report that a new workload has crashed.

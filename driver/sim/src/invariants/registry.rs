@@ -485,6 +485,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::lanes::INVARIANTS,
     &super::deploys::proof::INVARIANTS,
     &super::deploys::numbers::INVARIANTS,
+    &super::deploys::databases::INVARIANTS,
     &super::handovers::INVARIANTS,
     &super::outages::standing_orders::INVARIANTS,
 ];

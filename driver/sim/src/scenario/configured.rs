@@ -61,6 +61,10 @@ impl Script {
             &mut Rng::new(seed, "machines"),
         );
         super::site::add(&mut setup, groups, &mut script.actions, &mut Rng::new(seed, "site"));
+        if setup.shipped.is_some() {
+            setup.database =
+                *Rng::new(seed, "database").pick(&[None, None, Some(0), Some(1), Some(3)]);
+        }
         move_volume(&setup, groups, inputs, &mut script.actions, &mut Rng::new(seed, "moves"));
         interrupt_observation(&mut setup, groups, inputs, &mut Rng::new(seed, "observation"));
         spoil_listings(groups, inputs, &mut Rng::new(seed, "listings"));

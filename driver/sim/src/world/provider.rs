@@ -55,6 +55,7 @@ pub(crate) struct SimProvider {
     capabilities: Capabilities,
     handler: SimHandler,
     is_cluster: bool,
+    has_databases: bool,
     worker: Worker,
     /// Set for the provider that has hosts.
     hosts: Option<SimHosts>,
@@ -94,8 +95,11 @@ impl SimProvider {
         let worker = Worker { shared: shared.clone(), process };
         let is_cluster = shared
             .with(|sim| sim.setup().is_some_and(|setup| setup.cluster.as_deref() == Some(name)));
+        let has_databases =
+            shared.with(|sim| sim.setup().is_some_and(|setup| setup.database.is_some()));
         Self {
             shared,
+            has_databases,
             process,
             name,
             capabilities,
@@ -286,6 +290,7 @@ impl Provider for SimProvider {
             machines,
             gateways: hosts.and(Some(&self.worker)),
             prepare: Some(&self.worker),
+            warnings: self.has_databases.then_some(&self.worker),
             services: self.is_cluster.then_some(&self.handler),
             ..Abilities::default()
         }

@@ -5,11 +5,13 @@ use std::{future::pending, io, time::Duration};
 use driver_data::{Job, volume_moves::VolumeCopy};
 use driver_work::Task;
 use executor_plugin::{
-    BoxFuture, MachineLimit, NodeRef, Preparation, Prepare, StageSink, permit::Permit,
+    BoxFuture, MachineLimit, NodeRef, Preparation, Prepare, Replaced, StageSink, Warning, Written,
+    WrittenFiles, permit::Permit,
 };
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
+    id::Uuid,
     job::Chore,
     standing_order::Order,
     volume_move::Seal,
@@ -109,6 +111,34 @@ pub(crate) fn setup_of(revision: u32) -> Vec<String> {
 
 pub(crate) fn has_bad_setup(spec: &NodeSpec) -> bool {
     spec.source().is_some_and(|source| source.setup == setup_of(BAD_SETUP))
+}
+
+/// True if a node with `spec` writes a database into the directory of its release.
+pub(crate) fn has_database(sim: &Simulation, spec: &NodeSpec) -> bool {
+    let Some(revision) = sim.setup().and_then(|setup| setup.database) else { return false };
+    spec.source().is_some_and(|source| source.snapshot == Some(format!("{revision:016}")))
+}
+
+impl executor_plugin::Warnings for Worker {
+    fn current(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async { Some(Vec::new()) })
+    }
+
+    fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        Box::pin(async move {
+            self.delay("files", 2_000).await;
+
+            let mut databases = WrittenFiles::default();
+            databases.insert("site.db".to_owned(), 8_192);
+            let mut reports = Vec::new();
+            for node in nodes {
+                if self.shared.with(|sim| has_database(sim, &node.request.spec)) {
+                    reports.push(node.report(Written::Databases(databases.clone())));
+                }
+            }
+            reports
+        })
+    }
 }
 
 impl Prepare for Worker {

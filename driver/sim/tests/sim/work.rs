@@ -74,3 +74,10 @@ fn a_failed_setup_changes_nothing() {
     let steps = json!([[30, {"revise": ["web", 2]}], [31, crash()], [60, {"revise": ["web", 1]}]]);
     assert_found("setup-ignored", script(&json!({}), &json!({"shipped": "web"}), &steps));
 }
+
+#[test]
+fn a_deploy_leaves_no_database_behind() {
+    let setup = json!({"shipped": "web", "database": 1});
+    let steps = json!([[30, {"revise": ["web", 1]}], [90, {"revise": ["web", 3]}]]);
+    assert_found("database-ignored", script(&json!({}), &setup, &steps));
+}

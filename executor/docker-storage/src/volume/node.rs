@@ -88,10 +88,10 @@ pub async fn attach(
     let done = spawn_blocking(move || {
         let locks = volumes::attach(&storage.volumes.store, &mounted, &slot, container.is_none())?;
         for (mount, volume) in &mounted {
-            if container.is_none() {
-                written::before_create(&storage, volume, &slot)?;
-            } else if !mount.read_only {
-                written::before_start(&storage, volume, &slot)?;
+            match &container {
+                None => written::before_create(&storage, volume, &slot)?,
+                Some(_) if mount.read_only => {}
+                Some(id) => written::before_start(&storage, volume, &slot, id.as_str())?,
             }
             if let (Some(id), Some(path)) = (&container, &mount.path) {
                 written::image_files::refresh(&storage, volume, &slot, id.as_str(), path)?;

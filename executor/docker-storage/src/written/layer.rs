@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_docker_engine::{Engine, container::labels, error::EngineError};
-use executor_plugin::ContainerFiles;
+use executor_plugin::{ContainerFiles, KeptPath};
 use executor_volume::archive::item::{Item, Kind};
 use serde::Deserialize;
 use serde_json::Value;
@@ -37,8 +37,8 @@ struct ListedChange {
 
 pub(super) struct Layer {
     pub(super) container: String,
-    /// The paths at which the container's successors have declared volumes.
-    pub(super) volumes: Vec<PathBuf>,
+    /// The places that the volumes of the container's successors keep.
+    volumes: Vec<KeptPath>,
     pub(super) mounts: Vec<PathBuf>,
     /// The secrets and configs that were copied in. `None` for a container of release 0.1.3 or older.
     supplied: Option<Vec<PathBuf>>,
@@ -50,7 +50,7 @@ impl Layer {
     pub(super) async fn of(
         engine: &Engine,
         container: &str,
-        volumes: &[String],
+        volumes: &[KeptPath],
         limit: Instant,
     ) -> Result<Option<Self>, EngineError> {
         let inspection = match engine.get(format!("/containers/{container}/json"), limit).await {
@@ -62,7 +62,7 @@ impl Layer {
         let supplied = inspection["Config"]["Labels"][labels::FILES].as_str();
         let layer = Self {
             container: container.to_owned(),
-            volumes: volumes.iter().map(PathBuf::from).collect(),
+            volumes: volumes.to_vec(),
             mounts: mounts.collect(),
             supplied: supplied.map(|files| files.lines().map(PathBuf::from).collect()),
             inspection,
@@ -96,9 +96,19 @@ impl Layer {
             && (item.uid, item.gid, item.mode) == (0, 0, SECRET_MODE)
     }
 
-    /// The path of the volume that will hold `path`.
-    pub(super) fn volume_above(&self, path: &Path) -> Option<&PathBuf> {
-        self.volumes.iter().find(|volume| path.starts_with(volume))
+    /// The folder of the volume that will hold `path`, or `path` itself if a volume keeps that file.
+    pub(super) fn volume_above<'p>(&'p self, path: &'p Path) -> Option<&'p Path> {
+        match self.volumes.iter().find(|kept| kept.contains(path))? {
+            KeptPath::Folder(folder) => Some(Path::new(folder)),
+            KeptPath::File(_) => Some(path),
+        }
+    }
+
+    /// True for the link of a file that a volume keeps.
+    pub(super) fn is_link_to_mount(&self, item: &Item) -> bool {
+        let Kind::Symlink(target) = &item.kind else { return false };
+        self.mounts.iter().any(|mount| target.parent() == Some(mount))
+            && target.file_name() == item.path.file_name()
     }
 
     pub(super) fn is_data(&self, path: &Path) -> bool {

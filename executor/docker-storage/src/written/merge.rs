@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::WrittenFiles;
+use executor_plugin::{KeptPath, WrittenFiles};
 use executor_volume::{
     archive::item::{Item, Kind, Sink, Source},
     losses::Losses,
@@ -79,10 +79,10 @@ impl<'a> Target<'a> {
         versions_of(&self.content)
     }
 
-    /// Adds the items of `source` below `root` whose names are free.
-    pub(super) fn add(&mut self, root: &Path, source: Source<'_>) -> io::Result<Outcome> {
+    /// Adds the items of `source` at `kept` whose names are free.
+    pub(super) fn add(&mut self, kept: &KeptPath, source: Source<'_>) -> io::Result<Outcome> {
         let merge = RefCell::new(Merge {
-            root,
+            kept,
             taken: &self.content,
             initial: &self.initial,
             added: Content::new(),
@@ -97,7 +97,7 @@ impl<'a> Target<'a> {
 }
 
 struct Merge<'a> {
-    root: &'a Path,
+    kept: &'a KeptPath,
     taken: &'a Content,
     initial: &'a Versions,
     added: Content,
@@ -106,11 +106,16 @@ struct Merge<'a> {
 
 impl Merge<'_> {
     fn offer(&mut self, item: &Item, data: &mut dyn Read, sink: Sink<'_>) -> io::Result<()> {
-        if !item.path.starts_with(self.root) {
+        if !self.kept.contains(&item.path) {
             return Ok(());
         }
+        let root = match self.kept {
+            KeptPath::Folder(folder) => Path::new(folder),
+            KeptPath::File(file) => Path::new(file).parent().unwrap_or(Path::new("/")),
+        };
+
         let mut data = Hashed::new(data);
-        let is_copied = match item.below(self.root) {
+        let is_copied = match item.below(root) {
             Ok(relative) if self.is_free(&relative) => {
                 sink(&relative, &mut data)?;
                 self.added.insert(relative.path.clone(), data.finish(&relative)?);

@@ -6,11 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{ContainerFiles, Replaced, Warning, Written};
+use executor_plugin::{ContainerFiles, KeptPath, Replaced, Warning, Written, WrittenFiles};
 use executor_util::task::spawn_blocking;
 use executor_volume::archive::item::Kind;
 use futures_util::{StreamExt as _, stream};
-use reconciler_model::drift::DriftKind;
 
 use super::{
     layer::Layer,
@@ -31,38 +30,56 @@ const CONCURRENCY: usize = 4;
 pub async fn of_nodes(storage: &Arc<Storage>, nodes: Vec<Replaced>) -> Vec<Warning> {
     let limit = Instant::now() + TIMEOUT;
     let reports = stream::iter(nodes).map(|node| of_node(Arc::clone(storage), node, limit));
-    reports.buffered(CONCURRENCY).collect().await
+    reports.buffered(CONCURRENCY).flat_map(stream::iter).collect().await
 }
 
-async fn of_node(storage: Arc<Storage>, node: Replaced, limit: Instant) -> Warning {
-    let warning = Warning::new(node.slot.clone(), node.lease.id.clone(), DriftKind::Unhealthy);
-    let task = spawn_blocking(move || measure(&storage, &node, limit));
+async fn of_node(storage: Arc<Storage>, node: Replaced, limit: Instant) -> [Warning; 2] {
+    let asked = node.clone();
+    let task = spawn_blocking(move || measure(&storage, &asked, limit));
     let measured = async { tokio::time::timeout_at(limit.into(), task).await?? };
-    let files = measured.await.unwrap_or_else(|error: io::Error| {
-        tracing::warn!(%error, slot = %warning.slot, "cannot list the files of a container");
-        ContainerFiles { is_partial: true, ..ContainerFiles::default() }
+
+    let (files, databases) = measured.await.unwrap_or_else(|error: io::Error| {
+        tracing::warn!(%error, slot = %node.request.slot, "cannot list the files of a container");
+        (ContainerFiles { is_partial: true, ..ContainerFiles::default() }, WrittenFiles::default())
     });
-    Warning { written: Some(Written::InContainer(files)), ..warning }
+    [node.report(Written::InContainer(files)), node.report(Written::Databases(databases))]
 }
 
-fn measure(storage: &Storage, node: &Replaced, limit: Instant) -> io::Result<ContainerFiles> {
+/// Returns the container's files, and the databases among them that get no volume.
+fn measure(
+    storage: &Storage,
+    node: &Replaced,
+    limit: Instant,
+) -> io::Result<(ContainerFiles, WrittenFiles)> {
     let engine = &storage.engine;
     let mut found = ContainerFiles::default();
-    let Some(layer) = wait(Layer::of(engine, node.lease.id.as_str(), &node.volumes, limit))? else {
-        return Ok(found);
+    let mut databases = WrittenFiles::default();
+    let Some(lease) = &node.lease else { return Ok((found, databases)) };
+    let Some(layer) = wait(Layer::of(engine, lease.id.as_str(), &node.volumes, limit))? else {
+        return Ok((found, databases));
     };
+
     let selection = Selection::of(engine, &layer, limit)?;
     let until = limit.min(Instant::now() + MEASURE_TIMEOUT);
     let mut read_bytes = 0;
-    selection.read(&mut |item, _| {
+    selection.read(&mut |item, content| {
         if item.kind == Kind::Directory {
             return Ok(stop_if(false));
         }
         let place = selection.place(&item.path);
+        // A volume for a folder cannot take the place of a file.
+        let is_kept = node.volumes.iter().any(|kept| match kept {
+            KeptPath::Folder(_) => kept.contains(&item.path) && kept.path() != item.path,
+            KeptPath::File(_) => kept.contains(&item.path),
+        });
+        if !is_kept && WrittenFiles::is_database(content)? {
+            let name = WrittenFiles::database_of(&item.path).to_string_lossy();
+            databases.insert(name.into_owned(), size(item));
+        }
+
         let files = match place {
-            Place::Volume(volume) if volume != item.path => &mut found.for_volumes,
+            _ if is_kept => &mut found.for_volumes,
             Place::Folder(_) => &mut found.folders,
-            // A volume cannot take the place of a file.
             Place::Volume(_) | Place::File(_) => &mut found.beside_code,
         };
         files.insert(place.name(), size(item));
@@ -73,5 +90,5 @@ fn measure(storage: &Storage, node: &Replaced, limit: Instant) -> io::Result<Con
         found.is_partial |= is_cut;
         Ok(stop_if(is_cut))
     })?;
-    Ok(found)
+    Ok((found, databases))
 }

@@ -34,7 +34,7 @@ pub async fn before_removal(
 ) -> Result<(), Problem> {
     let mut mounts = seed::wanted_mounts(storage);
     mounts.retain(|mount| mount.group == ctx.slot.group);
-    let paths: Vec<_> = mounts.iter().map(|mount| mount.path.clone()).collect();
+    let paths: Vec<_> = mounts.iter().map(|mount| mount.kept.clone()).collect();
     let Some(layer) = Layer::of(&storage.engine, container, &paths, ctx.deadline).await? else {
         return Ok(());
     };

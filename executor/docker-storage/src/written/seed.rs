@@ -19,10 +19,19 @@ use executor_docker_engine::{
         labels::{Identity, Role},
         listed::ListedContainer,
     },
+    error::EngineError,
 };
-use executor_plugin::{EffectContext, ResourceDirectory, WantedMount};
+use executor_plugin::{EffectContext, KeptPath, ResourceDirectory, WantedMount};
 use executor_util::atomic_file::{if_found, write_private};
-use executor_volume::{Volume, archive::tar_stream::read_tar, backend::Part, losses::Losses};
+use executor_volume::{
+    Volume,
+    archive::{
+        item::{Item, Kind},
+        tar_stream::read_tar,
+    },
+    backend::Part,
+    losses::Losses,
+};
 use reconciler_model::id::{LogicalNodeId, ResourceId, ResourceName};
 use serde::{Deserialize, Serialize};
 
@@ -30,11 +39,11 @@ use super::{
     archives::{Archive, Archives, lock},
     layer::Layer,
     merge::{Outcome, Target},
-    selection::{Selection, inside, stop_if},
+    selection::{Selection, engine_error, inside, stop_if},
 };
 use crate::{
     Storage, data,
-    volume::{Purpose, Transfer, deadline, engine_name, wait},
+    volume::{Purpose, Transfer, deadline, download, engine_name, wait},
 };
 
 /// The directory with the [`Stage`] of each volume that had files to get.
@@ -72,17 +81,18 @@ pub(crate) fn before_create(
     seed.set_stage(if is_open { Stage::New } else { Stage::Closed })
 }
 
-/// Fills `volume`, which the node of `slot` is about to write to.
+/// Fills `volume`, which the `container` of `slot` is about to write to.
 pub(crate) fn before_start(
     storage: &Storage,
     volume: &Volume,
     slot: &LogicalNodeId,
+    container: &str,
 ) -> io::Result<()> {
     let seed = Seed::new(storage, volume, slot);
     if seed.stage()? == Some(Stage::New) {
         let _lock = seed.lock()?;
         if seed.stage()? == Some(Stage::New) {
-            seed.fill().map_err(|error| {
+            seed.fill(container).map_err(|error| {
                 let part = seed.part;
                 io::Error::other(format!("cannot copy the old nodes' files to {part}: {error}"))
             })?;
@@ -120,18 +130,18 @@ fn stage_file(state_dir: &Path, part: Part<'_>) -> PathBuf {
     state_dir.join(STAGES).join(engine_name(part))
 }
 
-/// An archive that may have files for the volume at `path`.
+/// An archive that may have files for the volume that keeps `kept`.
 struct Pending {
     slot: LogicalNodeId,
     archive: Archive,
-    path: PathBuf,
+    kept: KeptPath,
 }
 
-/// A container that may have files for the volume at `path`.
+/// A container that may have files for the volume that keeps `kept`.
 struct OldContainer {
     id: String,
     slot: LogicalNodeId,
-    path: String,
+    kept: KeptPath,
 }
 
 struct Seed<'a> {
@@ -169,16 +179,17 @@ impl<'a> Seed<'a> {
         Transfer::of(&self.storage.engine, self.part.volume, Purpose::Seed, engine_name(self.part))
     }
 
-    /// The path at which the nodes of `slot` mount the volume.
-    fn path_in(&self, slot: &LogicalNodeId) -> Option<&str> {
+    /// The volume as the nodes of `slot` mount it.
+    fn mount_in(&self, slot: &LogicalNodeId) -> Option<&WantedMount> {
         if self.part.slot.is_some_and(|owner| owner != slot) {
             return None;
         }
-        self.mounts.iter().find(|mount| mount.group == slot.group).map(|mount| mount.path.as_str())
+        self.mounts.iter().find(|mount| mount.group == slot.group)
     }
 
     fn has_sources(&self) -> io::Result<bool> {
-        Ok(!self.pending()?.is_empty()
+        Ok(self.mounts.iter().any(|mount| matches!(mount.kept, KeptPath::File(_)))
+            || !self.pending()?.is_empty()
             || !self.old_containers()?.is_empty()
             || self.slot_volume()?.is_some())
     }
@@ -187,10 +198,10 @@ impl<'a> Seed<'a> {
     fn pending(&self) -> io::Result<Vec<Pending>> {
         let mut all = Vec::new();
         for slot in self.archives.slots()? {
-            let Some(path) = self.path_in(&slot).map(Path::new) else { continue };
+            let Some(WantedMount { kept, .. }) = self.mount_in(&slot) else { continue };
             for archive in self.archives.index(&slot)?.archives {
-                if archive.awaits(path) {
-                    all.push(Pending { slot: slot.clone(), archive, path: path.to_owned() });
+                if archive.awaits(kept.path()) {
+                    all.push(Pending { slot: slot.clone(), archive, kept: kept.clone() });
                 }
             }
         }
@@ -208,10 +219,10 @@ impl<'a> Seed<'a> {
                 && node.is(Role::Node)
                 && node.is_named_by_us()
                 && let Ok(identity) = Identity::read(&node.labels)
-                && let Some(path) = self.path_in(&identity.slot)
-                && mounts.iter().all(|mount| mount.destination.as_deref() != Some(path))
+                && let Some(WantedMount { path, kept, .. }) = self.mount_in(&identity.slot)
+                && mounts.iter().all(|mount| mount.destination.as_ref() != Some(path))
             {
-                old.push(OldContainer { id: node.id, slot: identity.slot, path: path.to_owned() });
+                old.push(OldContainer { id: node.id, slot: identity.slot, kept: kept.clone() });
             }
         }
         Ok(old)
@@ -219,7 +230,7 @@ impl<'a> Seed<'a> {
 
     /// The slot's own volume at the same path, as for a `VOLUME` of its image.
     fn slot_volume(&self) -> io::Result<Option<String>> {
-        let Some(path) = self.path_in(self.slot) else { return Ok(None) };
+        let Some(WantedMount { path, .. }) = self.mount_in(self.slot) else { return Ok(None) };
         let name = data::current_volume(self.storage, self.part.volume.run, self.slot, path)?;
         let exists = wait(data::volume_exists(self.storage, &name))?;
         let is_copied = self.archives.index(self.slot)?.copied_volumes.contains(&name);
@@ -228,13 +239,14 @@ impl<'a> Seed<'a> {
 
     /// Of two files with one name, that of the container which served last gets in. An interrupted
     /// fill starts over.
-    fn fill(&self) -> io::Result<()> {
+    fn fill(&self, container: &str) -> io::Result<()> {
         let engine = &self.storage.engine;
         let mut target = Target::unused(self.open()?);
         let slot_volume = self.slot_volume()?;
         if let Some(name) = &slot_volume {
             let old = Transfer::of(engine, self.part.volume, Purpose::SeedSource, name.clone())?;
-            target.add(Path::new(""), &|sink| old.download(sink, &mut Losses::default()))?;
+            let whole = KeptPath::Folder(String::new());
+            target.add(&whole, &|sink| old.download(sink, &mut Losses::default()))?;
         }
         let (jobs, services): (Vec<_>, Vec<_>) =
             self.old_containers()?.into_iter().partition(|old| self.is_job(&old.slot));
@@ -250,6 +262,9 @@ impl<'a> Seed<'a> {
         for old in &jobs {
             self.add_container(&mut target, old)?;
         }
+        if let Some(WantedMount { kept: KeptPath::File(file), .. }) = self.mount_in(self.slot) {
+            self.add_shipped(&mut target, container, file)?;
+        }
         let versions = serde_json::to_vec(&target.versions())?;
         write_private(&versions_file(&self.storage.env.state_dir, self.part), &versions)?;
         self.set_stage(Stage::Filled)?;
@@ -258,6 +273,26 @@ impl<'a> Seed<'a> {
             self.archives.update(self.slot, |index| index.copied_volumes.extend(slot_volume))?;
         }
         pending.iter().zip(outcomes).try_for_each(|(one, outcome)| self.record(one, outcome))
+    }
+
+    /// Adds the image's own `file`, which the link is about to replace. The engine does that for folders.
+    fn add_shipped(&self, target: &mut Target<'_>, container: &str, file: &str) -> io::Result<()> {
+        // A database writes its log beside it, and an entrypoint may switch to any user first.
+        let root = Item { mode: 0o777, ..Item::new(PathBuf::new(), Kind::Directory) };
+        target.add(&KeptPath::Folder(String::new()), &|sink| sink(&root, &mut io::empty()))?;
+
+        let folder = Path::new(file).parent().unwrap_or(Path::new("/"));
+        target.add(&KeptPath::File(file.to_owned()), &|sink| {
+            let mut only_files = |item: &Item, data: &mut dyn io::Read| {
+                let is_file = matches!(item.kind, Kind::File(_));
+                if is_file { sink(&inside(folder, item), data) } else { Ok(()) }
+            };
+            match download(&self.storage.engine, container, file, &mut only_files, |_| ()) {
+                Err(error) if engine_error(&error).is_some_and(is_not_found) => Ok(()),
+                result => result,
+            }
+        })?;
+        Ok(())
     }
 
     /// The files of jobs come last: an earlier migration has made an empty database of its own.
@@ -295,15 +330,15 @@ impl<'a> Seed<'a> {
     }
 
     fn add_container(&self, target: &mut Target<'_>, old: &OldContainer) -> io::Result<()> {
-        let OldContainer { id, path, .. } = old;
+        let OldContainer { id, kept, .. } = old;
         let engine = &self.storage.engine;
-        let Some(layer) = wait(Layer::of(engine, id, std::slice::from_ref(path), deadline()))?
+        let Some(layer) = wait(Layer::of(engine, id, std::slice::from_ref(kept), deadline()))?
         else {
             return Ok(());
         };
-        let selection = Selection::of(engine, &layer, deadline())?.within(Path::new(path));
+        let selection = Selection::of(engine, &layer, deadline())?.within(kept);
         // Files that do not get in are reported when the container is removed.
-        target.add(Path::new(path), &|sink| {
+        target.add(kept, &|sink| {
             selection.read(&mut |item, data| sink(item, data).map(|()| stop_if(false)))
         })?;
         Ok(())
@@ -311,7 +346,7 @@ impl<'a> Seed<'a> {
 
     fn add_archive(&self, target: &mut Target<'_>, pending: &Pending) -> io::Result<Outcome> {
         let file = self.archives.dir(&pending.slot).join(&pending.archive.name);
-        target.add(&pending.path, &|sink| {
+        target.add(&pending.kept, &|sink| {
             let mut tar = BufReader::new(File::open(&file)?);
             read_tar(
                 &mut tar,
@@ -330,10 +365,10 @@ impl<'a> Seed<'a> {
             let mut archives = index.archives.iter_mut();
             if let Some(archive) = archives.find(|known| known.name == pending.archive.name) {
                 // If one volume is inside another, its files must not count twice.
-                if !archive.offered.iter().any(|done| is_nested(done, &pending.path)) {
+                if !archive.offered.iter().any(|done| is_nested(done, pending.kept.path())) {
                     archive.remaining = archive.remaining.saturating_sub(outcome.copied);
                 }
-                archive.offered.insert(pending.path.clone());
+                archive.offered.insert(pending.kept.path().to_owned());
                 archive.not_copied.add(outcome.not_copied);
             }
             index
@@ -345,10 +380,14 @@ impl<'a> Seed<'a> {
     }
 }
 
+const fn is_not_found(error: &EngineError) -> bool {
+    matches!(error, EngineError::Refused { status: 404, .. })
+}
+
 fn is_nested(one: &Path, other: &Path) -> bool {
     one.starts_with(other) || other.starts_with(one)
 }
 
 fn awaits_volume(archive: &Archive, mounts: &[WantedMount]) -> bool {
-    mounts.iter().any(|mount| archive.awaits(Path::new(&mount.path)))
+    mounts.iter().any(|mount| archive.awaits(mount.kept.path()))
 }

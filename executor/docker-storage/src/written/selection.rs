@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_docker_engine::{Engine, error::EngineError};
-use executor_plugin::{ContainerFiles, WrittenFiles};
+use executor_plugin::{ContainerFiles, KeptPath, WrittenFiles};
 use executor_volume::archive::item::{Item, Kind};
 
 use super::layer::{Change, Changes, Layer};
@@ -119,8 +119,8 @@ impl<'a> Selection<'a> {
         Ok(has_code)
     }
 
-    pub(super) fn within(mut self, folder: &Path) -> Self {
-        self.paths.retain(|path| path.starts_with(folder));
+    pub(super) fn within(mut self, kept: &KeptPath) -> Self {
+        self.paths.retain(|path| kept.contains(path));
         self
     }
 
@@ -148,7 +148,8 @@ impl<'a> Selection<'a> {
                     || (item.path.to_str().is_none() && self.layer.is_data(&item.path));
                 let is_secret = matches!(self.place(&item.path), Place::File(_) | Place::Folder(_))
                     && self.layer.may_be_secret(item);
-                let has_enough = is_chosen && !is_secret && on_item(item, data)?.is_break();
+                let is_ours = is_secret || self.layer.is_link_to_mount(item);
+                let has_enough = is_chosen && !is_ours && on_item(item, data)?.is_break();
                 Ok(stop_if(has_enough || unread.is_empty()))
             })?;
         }

@@ -1,14 +1,13 @@
-//! Names the files in the Pods that a plan replaces.
+//! Names the files that Pods wrote, and the addresses on which they listen.
 //!
 //! The API cannot compare a container with its image, so `find` lists the files that are newer than the Pod.
 
-use std::{path::Path, time::Duration};
+use std::{net::SocketAddr, path::Path, time::Duration};
 
 use executor_plugin::{
     ContainerFiles, ExecIo, ExecOutput, Replaced, Warning, Written, WrittenFiles,
 };
 use futures_util::{StreamExt as _, stream};
-use reconciler_model::drift::DriftKind;
 use tokio::time::{Instant, timeout_at};
 
 use super::exec::{self, Command};
@@ -20,6 +19,8 @@ const CONCURRENCY: usize = 8;
 /// Replicas write to the same places, so a few of each group are enough.
 const ASKED_PER_GROUP: usize = 3;
 const OUTPUT_MAX: usize = 1 << 20;
+/// The most files whose content is read. The command is sent in a URL.
+const READ_MAX: usize = 50;
 /// The kubelet writes `/etc/hosts` when it creates the container. `-xdev` leaves out the volumes.
 const FIND: [&str; 13] = [
     "find",
@@ -40,7 +41,7 @@ const FIND: [&str; 13] = [
 pub(crate) async fn of_nodes(cluster: &Cluster, nodes: Vec<Replaced>) -> Vec<Warning> {
     let limit = Instant::now() + TIMEOUT;
     let mut reports = Vec::new();
-    for group in nodes.chunk_by(|one, next| one.slot.group == next.slot.group) {
+    for group in nodes.chunk_by(|one, next| one.request.slot.group == next.request.slot.group) {
         for node in group.iter().take(ASKED_PER_GROUP) {
             reports.push(of_node(cluster, node, limit));
         }
@@ -49,47 +50,97 @@ pub(crate) async fn of_nodes(cluster: &Cluster, nodes: Vec<Replaced>) -> Vec<War
     found.into_iter().flatten().collect()
 }
 
-async fn of_node(cluster: &Cluster, node: &Replaced, limit: Instant) -> Option<Warning> {
-    let argv = FIND.map(str::to_owned);
-    let pod = node.lease.id.as_str();
+async fn of_node(cluster: &Cluster, node: &Replaced, limit: Instant) -> Vec<Warning> {
+    let Some(pod) = node.lease.as_ref().map(|lease| lease.id.as_str()) else { return Vec::new() };
+    let listing = output(cluster, pod, &FIND, limit).await;
+    let listing = String::from_utf8_lossy(&listing);
+    let files = parse(&listing);
+    if files.is_empty() {
+        return Vec::new();
+    }
+
+    let databases = databases(cluster, pod, &listing, limit).await;
+    vec![node.report(Written::InPod(files)), node.report(Written::Databases(databases))]
+}
+
+/// The databases among the files of `listing`. Those nearest to the root are read first.
+async fn databases(cluster: &Cluster, pod: &str, listing: &str, limit: Instant) -> WrittenFiles {
+    let head_bytes = WrittenFiles::HEAD_BYTES;
+    let mut files: Vec<_> =
+        data(listing).filter(|(_, bytes)| *bytes >= head_bytes.into()).collect();
+    files.sort_by_key(|(path, _)| path.iter().count());
+    files.truncate(READ_MAX);
+
+    let mut databases = WrittenFiles::default();
+    if files.is_empty() {
+        return databases;
+    }
+    let count = head_bytes.to_string();
+    let mut argv = vec!["head", "-q", "-c", &count];
+    argv.extend(files.iter().filter_map(|(path, _)| path.to_str()));
+    let heads = output(cluster, pod, &argv, limit).await;
+    if heads.len() != files.len() * usize::from(head_bytes) {
+        tracing::warn!(pod, "cannot read the files of a Pod");
+        return databases;
+    }
+
+    for ((path, bytes), head) in files.into_iter().zip(heads.chunks(head_bytes.into())) {
+        if WrittenFiles::is_database(head).unwrap_or_default() {
+            databases.insert(WrittenFiles::database_of(path).display().to_string(), bytes);
+        }
+    }
+    databases
+}
+
+/// `None` if the image has no `cat`.
+pub(crate) async fn listeners(cluster: &Cluster, pod: &str) -> Option<Vec<SocketAddr>> {
+    let argv = ["cat", "/proc/net/tcp", "/proc/net/tcp6"];
+    let tables = output(cluster, pod, &argv, Instant::now() + TIMEOUT).await;
+    let tables = String::from_utf8_lossy(&tables);
+    // tidy: reads the kernel's table of sockets
+    tables.contains("local_address").then(|| executor_os::listeners::parse(tables.lines()))
+}
+
+/// As much of a command's output as arrives before `limit`.
+async fn output(cluster: &Cluster, pod: &str, argv: &[&str], limit: Instant) -> Vec<u8> {
+    let argv: Vec<_> = argv.iter().map(|word| (*word).to_owned()).collect();
     let command = Command { pod, argv: &argv, env: &[], terminal: None, grace: Duration::ZERO };
     let (io, _, mut pieces) = ExecIo::channels();
-    let mut listing = Vec::new();
+    let mut printed = Vec::new();
     let read = async {
         while let Some(piece) = pieces.recv().await {
             if let ExecOutput::Stdout(bytes) = piece
-                && listing.len() < OUTPUT_MAX
+                && printed.len() < OUTPUT_MAX
             {
-                listing.extend(bytes);
+                printed.extend(bytes);
             }
         }
     };
+
     let run = async { tokio::join!(exec::run(cluster, &command, io), read).0 };
+    let program = argv.first();
     match timeout_at(limit, run).await {
         // `find` also fails if it may not read some folder.
         Ok(Ok(_status)) => {}
-        Ok(Err(error)) => tracing::warn!(%error, pod, "cannot list the files of a Pod"),
-        Err(_late) => tracing::warn!(pod, "the files of a Pod were not listed in time"),
+        Ok(Err(error)) => tracing::warn!(%error, pod, program, "cannot run a command in a Pod"),
+        Err(_late) => tracing::warn!(pod, program, "a command in a Pod did not end in time"),
     }
-    let files = parse(&String::from_utf8_lossy(&listing));
-    if files.is_empty() {
-        return None;
-    }
-    let warning = Warning::new(node.slot.clone(), node.lease.id.clone(), DriftKind::Unhealthy);
-    Some(Warning { written: Some(Written::InPod(files)), ..warning })
+    printed
+}
+
+/// The paths and sizes in `listing` that may be data.
+fn data(listing: &str) -> impl Iterator<Item = (&Path, u64)> {
+    let rows = listing.lines().filter_map(|line| line.split_once(' '));
+    let files = rows.filter_map(|(size, path)| Some((Path::new(path), size.parse().ok()?)));
+    files.filter(|(path, _)| path.is_absolute() && !ContainerFiles::is_disposable(path))
 }
 
 fn parse(listing: &str) -> WrittenFiles {
     let mut files = WrittenFiles::default();
-    for (size, path) in listing.lines().filter_map(|line| line.split_once(' ')) {
-        let path = Path::new(path);
-        if let Ok(bytes) = size.parse()
-            && !ContainerFiles::is_disposable(path)
-        {
-            let uploads = path.ancestors().find(|folder| WrittenFiles::is_for_uploads(folder));
-            let name = uploads.unwrap_or_else(|| WrittenFiles::database_of(path));
-            files.insert(name.display().to_string(), bytes);
-        }
+    for (path, bytes) in data(listing) {
+        let uploads = path.ancestors().find(|folder| WrittenFiles::is_for_uploads(folder));
+        let name = uploads.unwrap_or_else(|| WrittenFiles::database_of(path));
+        files.insert(name.display().to_string(), bytes);
     }
     files
 }

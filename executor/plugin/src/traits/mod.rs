@@ -58,5 +58,6 @@ pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;
 #[doc(hidden)]
 pub use written::{
-    ContainerFiles, MissingFiles, ReleaseContent, Replaced, WantedMount, Written, WrittenFiles,
+    ContainerFiles, KeptPath, MissingFiles, ReleaseContent, Replaced, WantedMount, Written,
+    WrittenFiles,
 };

@@ -2,14 +2,25 @@
 //! containers.
 #![allow(missing_docs, reason = "internal")]
 
-use std::{cmp::Reverse, collections::BTreeMap, fmt, path::Path};
+use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
+    fmt,
+    io::{self, Read},
+    path::Path,
+};
 
 use executor_util::disk::byte_size;
 use reconciler_model::{
+    desired::VolumeMount,
+    drift::DriftKind,
+    effect::NodeRequest,
     id::{GroupId, LogicalNodeId, ResourceName},
-    observed::LeaseFacts,
+    observed::{LeaseFacts, LeaseId},
 };
 use serde::{Deserialize, Serialize};
+
+use super::Warning;
 
 /// The most paths that a report has, and the most that its text names.
 const PATHS_MAX: usize = 100;
@@ -54,6 +65,25 @@ const CACHES: [&str; 8] = [
     "node_modules",
     "site-packages",
 ];
+/// The bytes that the formats of embedded databases have at an offset.
+const DATABASE_SIGNATURES: [(usize, &[u8]); 10] = [
+    (0, b"SQLite format 3\0"),
+    // SQLite's write-ahead log, in either byte order. It may have all changes to a shipped database.
+    (0, b"\x37\x7f\x06\x82"),
+    (0, b"\x37\x7f\x06\x83"),
+    (8, b"DUCK"),
+    (0, b"REDIS0"),
+    // H2
+    (0, b"H:2,"),
+    // Bolt
+    (16, b"\xed\xda\x0c\xed"),
+    // LMDB
+    (16, b"\xde\xc0\xef\xbe"),
+    // The file `CURRENT` of LevelDB and RocksDB
+    (0, b"MANIFEST-0"),
+    // MongoDB
+    (0, b"WiredTiger\n"),
+];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Written {
@@ -66,16 +96,63 @@ pub enum Written {
     InContainer(ContainerFiles),
     /// The files that a Pod wrote outside its volumes. They are not kept.
     InPod(WrittenFiles),
+    /// The databases among a node's files that no volume will get, by their own paths.
+    Databases(WrittenFiles),
+    /// The node's machine did not answer, or could not read its files.
+    Unknown,
     Missing(MissingFiles),
 }
 
-/// A container that a plan replaces.
+/// A node that is asked for the files which its successor would lack.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Replaced {
-    pub slot: LogicalNodeId,
-    pub lease: LeaseFacts,
-    /// The paths at which its successor has declared volumes.
-    pub volumes: Vec<String>,
+    pub request: NodeRequest,
+    /// A container always has one.
+    pub lease: Option<LeaseFacts>,
+    /// The places whose files get into the volumes of its successor.
+    pub volumes: Vec<KeptPath>,
+}
+
+impl Replaced {
+    /// The reports for `nodes` if they cannot be asked.
+    pub fn unknown(nodes: &[Self]) -> Vec<Warning> {
+        nodes.iter().map(|node| node.report(Written::Unknown)).collect()
+    }
+
+    pub fn report(&self, written: Written) -> Warning {
+        let lease = self.lease.as_ref().map_or_else(|| LeaseId::new(""), |lease| lease.id.clone());
+        let warning = Warning::new(self.request.slot.clone(), lease, DriftKind::Unhealthy);
+        Warning { written: Some(written), ..warning }
+    }
+}
+
+/// The place in a node whose files a volume has.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum KeptPath {
+    Folder(String),
+    /// One file, with those that `SQLite` keeps beside it.
+    File(String),
+}
+
+impl KeptPath {
+    pub fn of(mount: &VolumeMount) -> Option<Self> {
+        match (&mount.file, &mount.path) {
+            (Some(file), _) => Some(Self::File(file.clone())),
+            (None, path) => path.clone().map(Self::Folder),
+        }
+    }
+
+    pub fn path(&self) -> &Path {
+        let (Self::Folder(path) | Self::File(path)) = self;
+        Path::new(path)
+    }
+
+    pub fn contains(&self, path: &Path) -> bool {
+        match self {
+            Self::Folder(folder) => path.starts_with(folder),
+            Self::File(file) => WrittenFiles::database_of(path) == Path::new(file),
+        }
+    }
 }
 
 /// A volume that the desired containers of a group write to.
@@ -84,7 +161,9 @@ pub struct WantedMount {
     pub group: GroupId,
     pub is_job: bool,
     pub volume: ResourceName,
+    /// The mount point.
     pub path: String,
+    pub kept: KeptPath,
 }
 
 /// The files that a container wrote outside its mounts.
@@ -178,6 +257,23 @@ impl WrittenFiles {
         endings.find_map(|ending| path.to_str()?.strip_suffix(ending)).map_or(path, Path::new)
     }
 
+    /// The number of bytes by which [`Self::is_database`] knows a file.
+    pub const HEAD_BYTES: u8 = 20;
+
+    /// True if a file with this `content` is a database. Its name does not count.
+    pub fn is_database(content: impl Read) -> io::Result<bool> {
+        let mut head = Vec::new();
+        content.take(Self::HEAD_BYTES.into()).read_to_end(&mut head)?;
+
+        Ok(DATABASE_SIGNATURES.iter().any(|(offset, signature)| {
+            head.get(*offset..).is_some_and(|rest| rest.starts_with(signature))
+        }))
+    }
+
+    pub fn paths(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -209,9 +305,9 @@ impl WrittenFiles {
 
     /// Those outside the `kept` paths.
     #[must_use]
-    pub fn without(&self, kept: &[&str]) -> Self {
+    pub fn without(&self, kept: &[KeptPath]) -> Self {
         let mut rest = self.clone();
-        rest.0.retain(|path, _| !kept.iter().any(|kept| Path::new(path).starts_with(kept)));
+        rest.0.retain(|path, _| !kept.iter().any(|kept| kept.contains(Path::new(path))));
         rest
     }
 
@@ -238,6 +334,17 @@ impl fmt::Display for WrittenFiles {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_database_is_known_by_its_content() {
+        let is_database = |content: &[u8]| WrittenFiles::is_database(content).unwrap();
+        assert!(is_database(b"SQLite format 3\0\x10\0\x01\x01"));
+        assert!(is_database(b"\x37\x7f\x06\x82\0\x2d\xe2\x18"));
+        assert!(is_database(b"12345678DUCK@\0"));
+        for other in [&b""[..], b"SQLite format 3 is the format", b"\x89PNG\r\n", b"DUCK"] {
+            assert!(!is_database(other), "{other:?}");
+        }
+    }
 
     #[test]
     fn supervisor_state_and_schema_dumps_are_no_data() {

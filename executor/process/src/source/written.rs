@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{ReleaseContent, SlotData, Warning, Written, WrittenFiles};
+use executor_plugin::{ReleaseContent, Replaced, SlotData, Warning, Written, WrittenFiles};
 use executor_source::Trees;
 use executor_util::{disk::byte_size, mutex::locked};
 use reconciler_model::{
@@ -16,19 +16,15 @@ use reconciler_model::{
 };
 use tokio::sync::Notify;
 
-use crate::lease::{
-    files::{Owner, lease_name},
-    owners::owners,
-};
+use super::release::key_of;
+use crate::lease::files::Owner;
 
 /// The id of the releases among the slot data.
 pub(crate) const DATA_ID: &str = "releases";
-/// A directory in use is read again after this many times as long as that took.
-const PAUSE_FACTOR: u32 = 50;
-/// Only a person changes the other directories.
+/// Only a person changes the directories that no node runs from.
 const UNUSED_PAUSE: Duration = Duration::from_mins(1);
 
-/// Caches the findings, because they are asked for after every listing.
+/// Caches the size of the files in unused releases, which is asked for after every listing.
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
     /// Gets a notification when the findings may have changed.
@@ -38,7 +34,6 @@ pub(crate) struct Survey {
 
 #[derive(Debug, Default)]
 struct Known {
-    in_use: BTreeMap<String, Cached<WrittenFiles>>,
     unused: Vec<String>,
     /// Those of `unused` that had no written files, which a deploy need not read again.
     clean: BTreeSet<String>,
@@ -58,44 +53,18 @@ impl Survey {
         let mut known = locked(&self.known);
         known.refresh(&trees, &users.values().collect_tree())?;
         let left_behind = known.left_behind.as_ref().and_then(|cached| cached.value);
-        let mut warnings = Vec::new();
-        if let (Some(bytes), Some(slot)) = (left_behind, any_slot(&trees)?) {
-            warnings.push(warning(slot, DATA_ID, Written::LeftBehind { bytes }));
-        }
-        if known.in_use.values().all(|cached| cached.value.largest().is_none()) {
-            return Ok(warnings);
-        }
-        let leases =
-            owners(state_dir).map_err(|problem| io::Error::other(problem.message().to_string()))?;
-        let mut reported = BTreeSet::new();
-        for owner in leases.readable {
-            let Some(key) = users.get(&owner.attempt.to_string()) else { continue };
-            let Some(cached) = known.in_use.get(key) else { continue };
-            if reported.insert((owner.slot.group.clone(), key)) {
-                let lease = lease_name(&owner.slot, owner.ordinal);
-                warnings.push(warning(owner.slot, &lease, Written::InUse(cached.value.clone())));
-            }
-        }
-        Ok(warnings)
+        let Some((bytes, slot)) = left_behind.zip(any_slot(&trees)?) else { return Ok(Vec::new()) };
+
+        let warning = Warning::new(slot, LeaseId::new(DATA_ID), DriftKind::Unhealthy);
+        Ok(vec![Warning { written: Some(Written::LeftBehind { bytes }), ..warning }])
     }
 }
 
 impl Known {
     fn refresh(&mut self, trees: &Trees, used: &BTreeSet<&String>) -> io::Result<()> {
-        let (in_use, unused): (Vec<_>, Vec<_>) =
-            trees.sealed()?.into_iter().partition(|key| used.contains(key));
-        self.in_use.retain(|key, cached| in_use.contains(key) && Instant::now() < cached.until);
-        for key in in_use {
-            if let Entry::Vacant(entry) = self.in_use.entry(key) {
-                let began = Instant::now();
-                let value = trees.written(entry.key())?.data();
-                entry.insert(Cached { value, until: began + began.elapsed() * PAUSE_FACTOR });
-            }
-        }
-        self.refresh_unused(trees, unused)
-    }
+        let mut unused = trees.sealed()?;
+        unused.retain(|key| !used.contains(key));
 
-    fn refresh_unused(&mut self, trees: &Trees, unused: Vec<String>) -> io::Result<()> {
         let now = Instant::now();
         let mut until = self.left_behind.as_ref().map_or(now, |cached| cached.until);
         if until <= now {
@@ -112,11 +81,36 @@ impl Known {
     }
 }
 
-fn warning(slot: LogicalNodeId, lease: &str, written: Written) -> Warning {
-    Warning {
-        written: Some(written),
-        ..Warning::new(slot, LeaseId::new(lease), DriftKind::Unhealthy)
+/// Reads the directories that `nodes` run from, or have crashed in.
+pub(crate) fn of_nodes(state_dir: &Path, nodes: &[Replaced]) -> io::Result<Vec<Warning>> {
+    let trees = Trees::of_sources(state_dir);
+    let users = trees.users()?;
+    let mut found: BTreeMap<String, (WrittenFiles, WrittenFiles)> = BTreeMap::new();
+    let mut reported = BTreeSet::new();
+    let mut reports = Vec::new();
+
+    for node in nodes {
+        let request = &node.request;
+        let in_use = users.get(&request.attempt.uuid.to_string()).cloned();
+        let Some(key) = in_use.or_else(|| key_of(&request.spec)) else { continue };
+
+        // The nodes of a group share their directory, and other groups may do so too.
+        if !trees.is_ready(&key) || !reported.insert((&request.slot.group, key.clone())) {
+            continue;
+        }
+        let (files, databases) = match found.entry(key) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let changes = trees.written(entry.key())?;
+                let databases = changes.databases(&trees.path(entry.key()))?;
+                entry.insert((changes.data(), databases))
+            }
+        };
+
+        reports.push(node.report(Written::InUse(files.without(&node.volumes))));
+        reports.push(node.report(Written::Databases(databases.without(&node.volumes))));
     }
+    Ok(reports)
 }
 
 /// The size of the files in the directories `keys`, and in those that were removed.

@@ -355,11 +355,21 @@ impl Warnings for RemoteProvider {
 
     fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
         Box::pin(async move {
+            let unknown = Replaced::unknown(&nodes);
             let found = self.0.query(None, Query::Written(nodes), Supplies::default()).await;
             found.unwrap_or_else(|failure| {
-                tracing::warn!("cannot list the files of containers: {}", failure.message);
-                Vec::new()
+                tracing::warn!("cannot list the files of nodes: {}", failure.message);
+                unknown
             })
         })
+    }
+
+    fn listeners(
+        &self,
+        lease: LeaseFacts,
+        workload: ProviderMetadata,
+    ) -> BoxFuture<'_, Option<Vec<std::net::SocketAddr>>> {
+        let query = Query::Listeners(lease, workload);
+        Box::pin(async move { self.0.query(None, query, Supplies::default()).await.ok()? })
     }
 }

@@ -220,6 +220,7 @@ pub enum Query {
     Gpus,
     Warnings,
     Written(Vec<Replaced>),
+    Listeners(LeaseFacts, ProviderMetadata),
     /// Measures the disks of the run's directory, and of these paths.
     Disks(Vec<PathBuf>),
     /// Returns [`this_machine`].

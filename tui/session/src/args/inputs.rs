@@ -46,7 +46,7 @@ pub struct ResetFlags {
     /// Replace the automatic certificates and their keys now.
     #[arg(long)]
     pub renew_certificates: bool,
-    /// Deploy despite an older commit, secrets of another run, lost variables, or an Ingress that does not work.
+    /// Deploy despite an older commit, a database outside a volume, secrets of another run, lost variables, or an Ingress that does not work.
     #[arg(long)]
     pub force: bool,
 }

@@ -160,8 +160,12 @@ impl From<Refusal> for Failure {
         };
         let room = (exit == Exit::Journal).then(|| DISK_HINT.to_owned());
         let hint = refusal.hint.or(room);
+        let mut details = refusal.moved;
+        if let RefusalCode::DatabaseLeftBehind { advice } = &refusal.code {
+            details.clone_from(advice);
+        }
         let code = (refusal.code != RefusalCode::Other).then(|| Box::new(refusal.code));
-        Self { details: refusal.moved, hint, refusal: code, ..Self::new(exit, message) }
+        Self { details, hint, refusal: code, ..Self::new(exit, message) }
     }
 }
 

@@ -494,3 +494,65 @@ fn a_deploy_fits_a_screen_and_the_one_step_after_a_failed_migration_works() {
     assert_eq!(project.served(), "4");
     project.down();
 }
+
+const ADD_ROW: &str = "python3 -c \"import sqlite3; db = sqlite3.connect('rows'); \
+    db.execute('create table if not exists t (n)'); db.execute('insert into t values (1)'); \
+    db.commit(); print(db.execute('select count(*) from t').fetchone()[0])\"";
+
+#[test]
+fn a_database_stops_a_deploy_until_it_has_the_volume_that_the_message_gives() {
+    let key = "deploy.keep_databases = true";
+    let project = Project::deployed(key, "");
+    let world = &project.0;
+    project.sh("web", "printf 'no database' > notes.db");
+    assert!(project.up(0, 2).contains("will lack: notes.db (11 B)"));
+
+    // The node makes its database only while the next release is set up.
+    project.put("wait-setup-3", "");
+    let mut up = project.spawn_up(3);
+    project.until_has("log", "setup 3");
+    assert_eq!(project.sh("web", ADD_ROW), "1\n");
+    project.remove("wait-setup-3");
+    assert_eq!(code(ended(&mut up)), 71, "{}", project.read("up-3"));
+    assert_eq!(project.served(), "2");
+
+    world.expect(0, &["restart", "--rolling", "web", "--yes"]);
+    let refused = project.up(71, 4);
+    assert!(!project.read("log").contains("setup 4"));
+    let list = "boot.volumes = [\"rows:rows\"]";
+    for part in ["a database outside volumes: rows (8.0 KiB)", "[group.report]", list, "--force"] {
+        assert!(refused.contains(part), "{part}: {refused}");
+    }
+
+    project.declare("web", &format!("{key}\nvolume.rows.access = 'shared'"), list);
+    project.up(0, 4);
+    assert_eq!(project.sh("web", ADD_ROW), "2\n");
+
+    project.sh("web", "cp -L rows copy");
+    project.up(71, 5);
+    world.expect(0, &["up", "-d", "--yes", "--force"]);
+    project.sh("web", "cp -L rows copy");
+    world.expect(0, &["rollback", "--yes"]);
+    assert_eq!(project.sh("web", ADD_ROW), "3\n");
+    project.down();
+}
+
+#[test]
+fn a_node_that_is_not_ready_is_reported_with_its_addresses() {
+    let world = World::new("");
+    let script = "import socket, time; s = socket.create_server(('127.0.0.1', 0)); \
+                  open('port', 'w').write(str(s.getsockname()[1])); time.sleep(600)";
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[group.web]\nboot.command = ['python3', '-c', \"{script}\"]
+         boot.ports = ['http']\npolicy.probes.readiness = {{ http = '/', interval = '300ms' }}",
+        world.uuid()
+    ));
+    world.expect(0, &["up", "-d", "--yes", "--detach"]);
+
+    until_true("status has the address", || {
+        let port = fs::read_to_string(world.dir().join("port")).unwrap_or_default();
+        let said = format!("it listens on 127.0.0.1:{port}; its port is the one in $PORT");
+        world.run(&["status"]).out.contains(&said)
+    });
+    world.expect(0, &["down", "--yes"]);
+}

@@ -116,3 +116,53 @@ fn a_new_volume_starts_with_the_files_of_removed_and_serving_containers() {
     assert_eq!(listed.out, "a 7:8 640\nb 7:8 640\nlast-a\nlast-b\n");
     delete_all(&fleet, IMAGE);
 }
+
+#[test]
+fn a_database_beside_the_code_gets_a_volume_for_that_file() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let deploy = |exit: i32, version: &str, more: &str| {
+        let command = format!(
+            r#"["sh", "-c", """cd /etc; [ -e rows ] || printf 'SQLite format 3\\000' > rows; \
+                echo -n {version} >> rows; echo -n {version} >> $(readlink -f rows)-wal; exec sleep 3600"""]
+            {more}"#
+        );
+        let rest = "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\nkeep_databases = true\n";
+        let rest = if more.is_empty() { &rest[rest.find("[deploy]").unwrap() - 1..] } else { rest };
+        fleet
+            .world
+            .write(&(provider("networks = ['none']") + &group("db", 1, &command, "") + rest));
+        fleet.world.expect(exit, &["up", "FILE", "--yes"]).err
+    };
+    let until_written = |rows: &str| {
+        let show = "tail -c +17 /etc/rows; cat $(readlink -f /etc/rows)-wal";
+        let words = ["exec", "db-0", "--file", "FILE", "--", "sh", "-c", show];
+        until_true(rows, || fleet.world.run(&words).out == rows.repeat(2));
+    };
+    deploy(0, "a", "");
+    until_written("a");
+
+    let list = r#"volumes = ["etc-rows:/etc/rows:file"]"#;
+    let refused = deploy(71, "b", "");
+    assert!(refused.contains(list), "{refused}");
+    deploy(0, "b", list);
+    until_written("ab");
+
+    let printed = deploy(0, "c", list);
+    assert!(!printed.contains("Warning: its containers wrote"), "{printed}");
+    until_written("abc");
+    delete_all(&fleet, IMAGE);
+}
+
+#[test]
+fn a_container_that_listens_on_loopback_is_reported_with_its_address() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let command = "['httpd', '-f', '-p', '127.0.0.1:8000']\nports = { http = 8000 }";
+    let probe =
+        "probes.startup = { http = '/', interval = '300ms', failures = 5 }\nrestart.attempts = 1";
+    fleet.world.write(&(provider("") + &group("db", 1, command, "") + probe));
+
+    let printed = fleet.world.expect(72, &["up", "FILE", "--yes"]).err;
+    let said = "it listens on 127.0.0.1:8000; in a container, it must listen on 0.0.0.0";
+    assert!(printed.contains(said), "{printed}");
+    delete_all(&fleet, IMAGE);
+}

@@ -80,6 +80,14 @@ fn plan_names_the_files_that_a_pod_would_lose() {
             world.expect(0, &["exec", "web-0", "--", "sh", "-c", upload]);
             world.run(&["plan"]).out.contains("/srv/uploads")
         });
+
+        let guarded = "deploy.keep_databases = true";
+        write(&world, &format!("{guarded}\n[group.web]\n{POD}\nboot.env.VERSION = 2\n"));
+        world.expect(0, &["plan"]);
+        let database = r"printf 'SQLite format 3\000 and its pages' >/srv/rows";
+        world.expect(0, &["exec", "web-0", "--", "sh", "-c", database]);
+        let refused = world.expect(71, &["up", "--yes"]).err;
+        assert!(refused.contains("with the database /srv/rows"), "{refused}");
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
     });

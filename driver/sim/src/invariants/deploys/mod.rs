@@ -2,6 +2,7 @@
 
 pub(super) mod application;
 pub(super) mod course;
+pub(super) mod databases;
 pub(super) mod numbers;
 pub(crate) mod oracle;
 pub(crate) mod proof;

@@ -13,7 +13,7 @@ use reconciler_model::{
     tree::CollectTree as _,
 };
 
-use crate::traits::WantedMount;
+use crate::traits::{KeptPath, WantedMount};
 
 /// A shared view of the resource records. Clones see the same records.
 ///
@@ -76,12 +76,14 @@ impl ResourceDirectory {
         for group in shape.groups().filter(|group| group.spec.shape.image.is_some()) {
             let is_job = group.policy.kind == GroupKind::Job;
             for mount in group.spec.volume_mounts().into_iter().filter(|mount| !mount.read_only) {
+                let Some(kept) = KeptPath::of(&mount) else { continue };
                 let Some(path) = mount.path else { continue };
                 all.push(WantedMount {
                     group: group.group.clone(),
                     is_job,
                     volume: mount.name,
                     path,
+                    kept,
                 });
             }
         }

@@ -509,7 +509,7 @@ pub struct ReleaseNote {
     pub ancestors: Vec<String>,
     /// The last release that the person can have known of. A later one with a newer commit stays.
     pub known_release: Option<u64>,
-    /// True if the person overrules `strict`.
+    /// True if the person overrules `strict` and `keep_databases`.
     #[serde(skip_serializing_if = "is_default")]
     pub is_forced: bool,
     pub values: Values,
