@@ -5,7 +5,7 @@
 //! has the answers to reads.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-doctor`,
-//! `driver-documents`, `driver-gateway`, `driver-mailbox`, `driver-operations`, `driver-protocol`,
+//! `driver-documents`, `driver-gateway`, `driver-mailbox`, `driver-operations`, `driver-planner`, `driver-protocol`,
 //! `driver-syntax`, `executor-agent`, `executor-kit`, `executor-logs`, `executor-os`,
 //! `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

@@ -417,3 +417,17 @@ impl Query for CheckDomains {
     type Answer = CheckedDomains;
     const PATH: &'static str = "/v1/query/visits";
 }
+
+/// The files that nodes have written outside their volumes, with advice, as lines for a person.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WrittenFiles {
+    /// The names of the groups, with commas between them.
+    pub groups: String,
+}
+
+impl Query for WrittenFiles {
+    type Answer = Vec<String>;
+    const PATH: &'static str = "/v1/query/written";
+    const FIELD: Option<&'static str> = Some("lines");
+}

@@ -84,10 +84,17 @@ pub(crate) async fn all(dir: &Path, member: &Member, services: &[String]) -> Rep
         let revisions = lineup.flat_map(|lineup| lineup.revisions.values().copied()).collect();
         let is_lost =
             served.get_mut(&site).is_some_and(|before| before.is_lost(&result, &revisions));
-        if !is_lost && result.is_served() {
+        let is_broken = result.is_broken() && !served.contains_key(&site);
+        if !is_lost && !is_broken && result.is_served() {
             served.insert(site.clone(), Served { result: result.clone(), lost_by: None });
         }
-        checks.push(DomainCheck { site, result, is_lost });
+        checks.push(DomainCheck {
+            site,
+            result,
+            is_lost,
+            is_broken,
+            service: rule.service.clone(),
+        });
     }
     // On a full disk, the earlier results still hold.
     drop(atomic_file::replace_unsynced(&file, &serde_json::to_vec(&served).unwrap_or_default()));
@@ -95,11 +102,23 @@ pub(crate) async fn all(dir: &Path, member: &Member, services: &[String]) -> Rep
 }
 
 async fn check(ingress: &Ingress, rule: &Rule) -> DomainAnswer {
-    if rule.has_tls && tls::has_expired(ingress.certified_until(&rule.domain)) {
-        let is_plain =
-            ingress.still_plain.contains(&rule.domain) && !ingress.protected_rules.contains(rule);
-        return if is_plain { DomainAnswer::StillPlain } else { DomainAnswer::NoCertificate };
+    let answer = answer(ingress, rule).await;
+    if !rule.has_tls || !tls::has_expired(ingress.certified_until(&rule.domain)) {
+        return answer;
     }
+
+    // DNS often leads elsewhere during a first deploy, and the program can be tried all the same.
+    if answer.is_broken() {
+        answer
+    } else if ingress.still_plain.contains(&rule.domain) && !ingress.protected_rules.contains(rule)
+    {
+        DomainAnswer::StillPlain
+    } else {
+        DomainAnswer::NoCertificate
+    }
+}
+
+async fn answer(ingress: &Ingress, rule: &Rule) -> DomainAnswer {
     match timeout(ANSWER_MAX, status(ingress, rule)).await {
         Ok(Ok(status)) => DomainAnswer::Status(status.as_u16()),
         Ok(Err(error)) => DomainAnswer::Failed(error.to_string()),

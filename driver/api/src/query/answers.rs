@@ -8,6 +8,7 @@ use checkpoint::{
 };
 use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
 use driver_mailbox::{drivers::read_etcd, handle::Handle};
+use driver_planner::plan::written;
 use driver_protocol::{
     BundleView, Refusal, RefusalKind, query,
     refusal::refuse,
@@ -56,6 +57,7 @@ pub(crate) fn routes() -> Vec<Route> {
         route::<query::TraceExport>(),
         route::<query::Usage>(),
         route::<query::CheckDomains>(),
+        route::<query::WrittenFiles>(),
     ]
 }
 
@@ -280,6 +282,24 @@ impl Answer for query::CheckDomains {
             checks,
             problems: problem::exposures(shape, &open.unwrap_or_default()),
         })
+    }
+}
+
+impl Answer for query::WrittenFiles {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let (snapshot, providers) = source.providers().await?;
+        let (observed, shape) = (snapshot.cluster(), snapshot.shape());
+        let nodes = written::nodes(observed, shape, |_, group| {
+            self.groups.split(',').any(|name| name == group.group.as_str())
+        });
+
+        let reports = written::ask(nodes, &providers).await;
+        Ok(written::after_first_deploy(&reports, observed, shape))
+    }
+
+    /// Visitors may choose the names of uploads.
+    fn remove_visitors_paths(lines: &mut Vec<String>) {
+        lines.clear();
     }
 }
 

@@ -65,12 +65,23 @@ pub struct DomainCheck {
     pub result: DomainAnswer,
     /// True if it served before, and no longer does.
     pub is_lost: bool,
+    /// True if it has never served, and its program refuses the domain or fails.
+    #[serde(default)]
+    pub is_broken: bool,
+    /// Empty if the gateway is of an earlier release.
+    #[serde(default)]
+    pub service: String,
 }
 
 impl DomainAnswer {
     /// An API may have no front page, so a 404 counts.
     pub const fn is_served(&self) -> bool {
         matches!(self, Self::Status(..500))
+    }
+
+    /// True if a new site does not work. Frameworks answer 400 for a name that they do not know.
+    pub const fn is_broken(&self) -> bool {
+        matches!(self, Self::Status(400 | 500..))
     }
 }
 

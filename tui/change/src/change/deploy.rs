@@ -1,6 +1,9 @@
 //! Follows one deploy: shows the output that it waits for, and names its release in the end.
 
-use std::{collections::BTreeMap, time::SystemTime};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::SystemTime,
+};
 
 use driver_api::query::console::Workloads;
 use driver_client::DriverClient;
@@ -18,12 +21,22 @@ use tui_session::output::{deploy_text::listed, exit::Failure, print};
 use tui_text::{headline::failed_migrations, quotes::brief};
 
 use super::{
-    output::{Output, Source},
+    output::{self, Output, Source},
     request::ChangeRequest,
 };
 
 /// The most nodes that are asked for their release.
 const NODES_MAX: usize = 200;
+
+/// The time in milliseconds after which the output of a new site's node is shown, if it is not ready.
+const QUOTED_AFTER_MS: u64 = 15_000;
+
+/// The reasons to show the output of a node that still runs. An exit comes with its last lines.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Trouble {
+    Late,
+    GivenUp,
+}
 
 pub(super) struct Deploy {
     began: SystemTime,
@@ -33,6 +46,10 @@ pub(super) struct Deploy {
     number: Option<u64>,
     /// The jobs that other groups wait for.
     pub(super) migrations: Vec<GroupId>,
+    /// The groups of a site that have had no ready node so far.
+    untried: Vec<String>,
+    /// Those of them whose output was printed, each with the trouble that it was printed for.
+    quoted: BTreeSet<(GroupId, Trouble)>,
     output: Option<Output>,
     /// The migrations whose output was printed.
     pub(super) shown: Vec<GroupId>,
@@ -72,6 +89,8 @@ impl Deploy {
             earlier: history.last().map_or(0, |release| release.number),
             number: history.iter().rfind(is_resumed).map(|release| release.number),
             migrations: migrations(shape),
+            untried: untried(link, shape).await,
+            quoted: BTreeSet::new(),
             output: Some(Output::follow(link, &with_setup(shape), Source::Setup, began)),
             shown: Vec::new(),
         })
@@ -112,6 +131,50 @@ impl Deploy {
             let mut lines = vec![format!("{}: {} failed in its setup", view.run, name(own))];
             lines.extend(serving(link, &view, own, &history).await);
             print::end_with(lines);
+        }
+    }
+
+    /// Prints what a node of a new group has logged, if it does not get ready.
+    pub(super) async fn show_trouble(&mut self, link: &DriverClient, view: &RunView) {
+        if self.untried.is_empty() {
+            return;
+        }
+        for node in &view.nodes {
+            let name = &node.slot.group;
+            let is_job =
+                view.groups.iter().any(|group| group.group == *name && group.completed.is_some());
+            if node.ready
+                || node.exit.is_some()
+                || is_job
+                || !self.untried.contains(&name.to_string())
+            {
+                continue;
+            }
+
+            let is_late = node
+                .running_since
+                .is_some_and(|since| view.at.since(since).get() > QUOTED_AFTER_MS);
+            let trouble = if node.failures > 0 && node.last_error.is_some() {
+                Trouble::GivenUp
+            } else if is_late {
+                Trouble::Late
+            } else {
+                continue;
+            };
+            if self.quoted.insert((name.clone(), trouble)) {
+                output::print_last_lines(link, &node.slot.to_string()).await;
+            }
+        }
+    }
+
+    /// Lists the files that new groups have written outside their volumes. Later deploys have them in their plans.
+    pub(super) async fn show_written_files(&self, link: &DriverClient) {
+        if self.untried.is_empty() {
+            return;
+        }
+        match link.query(query::WrittenFiles { groups: self.untried.join(",") }).await {
+            Ok(lines) => lines.iter().for_each(print::note),
+            Err(error) => tracing::debug!(%error, "cannot list the files that nodes wrote"),
         }
     }
 
@@ -165,6 +228,21 @@ impl Deploy {
         lines.extend(serving(link, view, own, &history).await);
         lines
     }
+}
+
+async fn untried(link: &DriverClient, shape: &ClusterShape) -> Vec<String> {
+    let settings = shape.run_settings();
+    if settings.ingress.is_none() && !settings.keep_databases {
+        return Vec::new();
+    }
+    let Ok(view) = link.run_view(None).await else { return Vec::new() };
+
+    let has_run = |name: &GroupId| {
+        let mut groups = view.groups.iter().filter(|group| group.group == *name);
+        groups.any(|group| group.ready > 0 || group.completed.is_some_and(|count| count > 0))
+    };
+    let names = shape.groups().map(|group| &group.group);
+    names.filter(|name| !has_run(name)).map(ToString::to_string).collect()
 }
 
 /// The jobs without a schedule that other groups wait for.

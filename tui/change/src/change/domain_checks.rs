@@ -1,4 +1,4 @@
-//! Checks the domains before and after a deploy, which fails if a domain no longer serves.
+//! Checks the domains before and after a deploy, which fails if a domain no longer serves, or a new one does not work.
 
 use std::time::Duration;
 
@@ -7,13 +7,19 @@ use driver_protocol::{
     Edit,
     query::{CheckDomains, CheckedDomains},
 };
-use reconciler_core::observed::gateways::{DomainAnswer, DomainCheck};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::GroupId,
+    observed::gateways::{DomainAnswer, DomainCheck},
+};
 use tokio::time::{Instant, sleep};
 use tui_session::output::{
     exit::{Exit, Failure},
     features::problem_line,
     print,
 };
+
+use super::output;
 
 /// A last table may still be on its way, and one error may be chance.
 const RETRY_FOR: Duration = Duration::from_secs(10);
@@ -34,7 +40,11 @@ pub(super) async fn before(link: &DriverClient, edit: &Edit) {
 }
 
 /// Says what is not served. A rollback is not overruled, so it never fails.
-pub(super) async fn after(link: &DriverClient, edit: &Edit) -> Result<(), Failure> {
+pub(super) async fn after(
+    link: &DriverClient,
+    edit: &Edit,
+    shape: &ClusterShape,
+) -> Result<(), Failure> {
     if !is_checked(edit) {
         return Ok(());
     }
@@ -42,32 +52,74 @@ pub(super) async fn after(link: &DriverClient, edit: &Edit) -> Result<(), Failur
     let CheckedDomains { mut checks, problems } =
         link.query(CheckDomains { ports: true }).await.unwrap_or_default();
     problems.iter().map(problem_line).for_each(print::note);
-    while checks.iter().any(|(_, check)| check.is_lost) && began.elapsed() < RETRY_FOR {
+
+    let fails = |check: &DomainCheck| check.is_lost || (check.is_broken && !is_meant(check, shape));
+    // A program that refuses its domain does so every time.
+    let may_recover =
+        |check: &DomainCheck| check.is_lost || (fails(check) && !check.result.is_served());
+    while checks.iter().any(|(_, check)| may_recover(check)) && began.elapsed() < RETRY_FOR {
         sleep(PAUSE).await;
         if let Ok(again) = link.query(CheckDomains { ports: false }).await {
             checks = again.checks;
         }
     }
-    let mut lost = Vec::new();
-    let mut hint =
-        "`levelhead logs` may show why; deploy a fix, or go back with `levelhead rollback`";
-    for (machine, DomainCheck { site, result, is_lost }) in checks {
-        if is_lost {
-            lost.push(format!("{site} is no longer served on {machine}: {result}"));
-            if result == DomainAnswer::NoCertificate {
-                hint = "`levelhead status` says why the order has failed; fix that, and run `up` again";
-            }
+
+    let mut details = Vec::new();
+    let mut failed = Vec::new();
+    for (machine, check) in checks {
+        let DomainCheck { site, result, .. } = &check;
+        if fails(&check) {
+            let state = if check.is_lost { "is no longer served" } else { "does not work" };
+            details.push(format!("{site} {state} on {machine}: {result}"));
+            failed.push(check);
         } else if !result.is_served() {
             print::note(format!("warning: {site} is not served yet on {machine}: {result}"));
         } else if let DomainAnswer::Status(400 | 403 | 404) = result {
             print::note(format!("note: {site} has no front page on {machine}: {result}"));
         }
     }
-    if lost.is_empty() || matches!(edit, Edit::Restore { .. }) {
-        lost.iter().map(|line| format!("warning: {line}")).for_each(print::note);
+
+    let Some(first) = failed.first() else { return Ok(()) };
+    if matches!(edit, Edit::Restore { .. }) {
+        details.iter().map(|line| format!("warning: {line}")).for_each(print::note);
         return Ok(());
     }
-    let failure =
-        Failure::new(Exit::Partial, "the change is applied, but the site does not serve as before");
-    Err(Failure { details: lost, ..failure.hint(hint) })
+    if let (Some(group), DomainAnswer::Status(_)) = (group_of(first, shape), &first.result) {
+        output::print_last_lines(link, group.as_str()).await;
+    }
+    Err(Failure { details, ..failure(first) })
+}
+
+fn failure(check: &DomainCheck) -> Failure {
+    let hint = match check.result {
+        DomainAnswer::NoCertificate => {
+            "`levelhead status` says why the order has failed; fix that, and run `up` again"
+        }
+        _ if check.is_lost => {
+            "`levelhead logs` may show why; deploy a fix, or go back with `levelhead rollback`"
+        }
+        DomainAnswer::Status(400) => {
+            "add the domain to the program's allowed hosts, and run `up` again; if 400 is the right \
+             answer, set `statuses = \"400\"` in a startup probe of `/`"
+        }
+        DomainAnswer::Status(_) | DomainAnswer::StillPlain | DomainAnswer::Failed(_) => {
+            "`levelhead logs` may show why; fix that, and run `up` again"
+        }
+    };
+    let state = if check.is_lost { "does not serve as before" } else { "does not work" };
+    Failure::new(Exit::Partial, format!("the change is applied, but the site {state}")).hint(hint)
+}
+
+fn group_of<'a>(check: &DomainCheck, shape: &'a ClusterShape) -> Option<&'a GroupId> {
+    let (_, service) = shape.services().find(|(name, _)| name.as_str() == check.service)?;
+    Some(&service.group)
+}
+
+/// True if the file says that this very status is right, as 400 is for a WebSocket server.
+fn is_meant(check: &DomainCheck, shape: &ClusterShape) -> bool {
+    let DomainAnswer::Status(status) = check.result else { return false };
+    let Some(settings) = group_of(check, shape).and_then(|group| shape.settings(group)) else {
+        return false;
+    };
+    settings.probes.values().any(|probe| probe.statuses.contains(&(status, status)))
 }

@@ -1,4 +1,4 @@
-//! Prints the output of installs, setups and migrations while a deploy waits for them.
+//! Prints the output that a deploy waits for, and that of a program whose site does not work.
 
 use std::{
     collections::BTreeMap,
@@ -20,6 +20,34 @@ use tui_session::output::print;
 const POLL_PERIOD: Duration = Duration::from_millis(250);
 /// The longest wait for the last lines. A host that does not answer must not delay the deploy.
 const LAST_LINES_MAX: Duration = Duration::from_secs(3);
+
+/// Enough for most of a traceback.
+const LAST_LINES: usize = 20;
+
+/// Prints the end of the output of one node of `subject`, which is a group or a slot.
+pub(super) async fn print_last_lines(link: &DriverClient, subject: &str) {
+    let mut query = LogQuery::default();
+    query.subjects = vec![subject.to_owned()];
+    query.tail = Some(LAST_LINES);
+
+    let reading = async {
+        let mut stream = link.logs(query).await.ok()?;
+        let mut shown = None;
+        while let Some(Ok(batch)) = stream.next().await {
+            for run in batch.runs() {
+                // The output of the setup belongs to no attempt.
+                let LogOrigin { slot, attempt, .. } = &**run.origin();
+                if *attempt > 0 && shown.get_or_insert_with(|| slot.clone()) == slot {
+                    run.text().lines().for_each(|text| print::output(&slot.to_string(), text));
+                }
+            }
+        }
+        shown
+    };
+    if !matches!(timeout(LAST_LINES_MAX, reading).await, Ok(Some(_))) {
+        print::note(format!("no output of {subject} was found"));
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {

@@ -92,6 +92,9 @@ pub(super) async fn run(
         if !request.is_step {
             progress.show(&view);
         }
+        if let Some(deploy) = &mut deploy {
+            Box::pin(deploy.show_trouble(&session.link, &view)).await;
+        }
         if reassure_at.take_if(|at| *at <= Instant::now()).is_some() {
             print::note(still_waiting(context, deadline.until()));
         }
@@ -153,8 +156,17 @@ async fn conclude(
     let has_services = resources.iter().any(|resource| resource.spec.as_service().is_some());
     if has_services && view.state == RunState::Converged {
         super::gateways::check(&session.link, edit).await?;
+        let shape = if let Edit::File { shape, .. } = edit { shape } else { &context.loaded.shape };
+        let checks = async {
+            let served = domain_checks::after(&session.link, edit, shape).await;
+            // Many programs make their database for the first visitor, so this comes second.
+            if let Some(deploy) = deploy {
+                deploy.show_written_files(&session.link).await;
+            }
+            served
+        };
         tokio::select! {
-            checked = Box::pin(domain_checks::after(&session.link, edit)) => checked?,
+            checked = Box::pin(checks) => checked?,
             reason = stops.requested() => return Ok(exit_of(reason)),
         }
     }

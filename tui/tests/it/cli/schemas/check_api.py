@@ -111,6 +111,7 @@ def reads(api):
     assert api.call("/v1/explain/past", subject="web", **{"pass": view["pass"]})
     api.call("/v1/output", slot="web-0")
     api.call("/v1/query/visits", ports=True)
+    assert api.call("/v1/query/written", groups="web")["lines"] == []
     assert api.call("/v1/query/workloads", slots="web-0")["nodes"][0]["pid"]
     cursor = api.call("/v1/query/access", since=0, limit=1)["cursor"]
     api.call("/v1/query/access", since=0, limit=1, cursor=cursor)

@@ -328,6 +328,56 @@ fn failing_release_is_found_after_sleep_a_bad_fix_a_rollback_and_down() {
     reported(&world, "has been failing");
 }
 
+/// Answers with `STATUS`, and makes a database for its first visitor.
+const NEW_SITE: &str = r#"
+import os, sqlite3, sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        sqlite3.connect("site.db").execute("create table if not exists t (n)")
+        print("asked for", self.headers["Host"], flush=True)
+        self.send_response(int(os.environ["STATUS"]))
+        self.end_headers()
+HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+"#;
+
+#[test]
+fn a_first_deploy_is_judged_by_its_front_page_and_lists_written_files() {
+    let Some(rig) = Rig::start(0) else { return };
+    let site = |domain: &str, status: u16, probe: &str| {
+        format!(
+            "[group.web]\nboot.source = 'app'\nboot.command = 'python3 site.py {{port}}'\n\
+             boot.env.STATUS = {status}\npolicy.update.observation = '0s'\n\
+             policy.probes.readiness = {{ tcp = 'main', interval = '500ms', failures = 30 }}\n{probe}\n\
+             [service.web]\ndomains = ['{domain}']\ntls = false\n"
+        )
+    };
+    let strict = "policy.restart.attempts = 1\n\
+                  policy.probes.startup = { http = '/', interval = '500ms', failures = 10 }";
+    let world = world(&rig, &site("a.test", 500, strict));
+    fs::create_dir(world.dir().join("app")).unwrap();
+    fs::write(world.dir().join("app/site.py"), NEW_SITE).unwrap();
+
+    let up = world.expect(72, &["up", "--yes"]).err;
+    assert!(up.contains("web-0 | asked for 127.0.0.1"), "{up}");
+
+    write(&world, &site("a.test", 400, ""));
+    let up = world.expect(72, &["up", "--yes"]).err;
+    for part in ["a.test does not work", "web-0 | asked for a.test", "\"site-db:site.db\""] {
+        assert!(up.contains(part), "{part}: {up}");
+    }
+
+    // It has still never served, whatever it answered before this deploy.
+    write(&world, &site("a.test", 500, ""));
+    world.expect(72, &["up", "--yes"]);
+    write(&world, &site("a.test", 404, ""));
+    assert!(world.expect(0, &["up", "--yes"]).err.contains("a.test has no front page"));
+
+    let meant = "policy.probes.startup = { http = '/', statuses = '400', interval = '500ms', failures = 60 }";
+    write(&world, &site("b.test", 400, meant));
+    world.expect(0, &["up", "--yes"]);
+}
+
 #[test]
 fn release_without_a_front_page_fails_with_no_visitor() {
     let Some(rig) = Rig::start(0) else { return };
