@@ -197,7 +197,10 @@ fn reuse_install(
     let provider = setup.provider;
     let installs = provider.sources.installs();
     let inputs = snapshot.clone().only(&install.inputs);
-    let own = install_key(install, &inputs);
+    // Another `PATH` may select another runtime, which cannot load modules that were compiled earlier.
+    let mut identity = install.clone();
+    identity.command.extend(setup.spec.boot.env.get("PATH").cloned());
+    let own = install_key(&identity, &inputs);
     installs.hold(key, &own)?;
     installs.ensure(&own, setup.deadline, end_interrupted, |dir, lock| {
         provider.sources.discard_spares()?;
