@@ -7,7 +7,7 @@
 //! The suite's nodes belong to a run of their own, which only the `record` names. A driver that finds
 //! a record at its start never resumes the suite. It destroys the nodes.
 //!
-//! `server_gaps` finds what a server lacks, for `doctor`, `up` and `host setup`.
+//! `server_gaps` and `firewall` find what a server lacks, for `doctor`, `up` and `host setup`.
 //!
 //! May depend on: `checkpoint`, `driver-backend`, `driver-event-loop`, `driver-mailbox`,
 //! `driver-protocol`, `driver-sections`, `driver-work`, `executor-kit`, `executor-plugin`,
@@ -16,6 +16,7 @@
 
 mod admission;
 pub mod feature;
+pub mod firewall;
 mod record;
 pub mod server_gaps;
 mod task;

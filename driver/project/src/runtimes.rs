@@ -112,7 +112,6 @@ fn after(text: &str, name: &str) -> Option<String> {
 }
 
 /// Reads `ruby "~> 3.3", ">= 3.3.1"`, or `ruby file: ".ruby-version"`, which requires exactly the `pin`.
-// tidy: reads a Gemfile
 fn gemfile_ruby(gemfile: &str, pin: Option<String>) -> Option<String> {
     let mut calls = gemfile.lines().filter_map(|line| line.trim_start().strip_prefix("ruby"));
     let arguments = calls.find(|rest| rest.starts_with([' ', '(']))?.split('#').next()?;

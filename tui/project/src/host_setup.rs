@@ -17,6 +17,8 @@ use tui_session::{
 };
 
 const PATIENCE: Duration = Duration::from_mins(1);
+/// The longest wait for the locks of apt and dpkg.
+const LOCK_PATIENCE: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Args)]
 pub struct HostSetup {
@@ -58,6 +60,7 @@ pub async fn run(
     let mut all = servers::survey_all(servers_of(file, global, catalogue)?, PATIENCE)?;
     for (server, found) in &all {
         show(server, found);
+        found.iter().flat_map(|found| &found.warnings).for_each(|warning| server.warn(warning));
     }
     let has_work =
         |found: &io::Result<Findings>| found.as_ref().is_ok_and(|found| !found.commands.is_empty());
@@ -84,7 +87,7 @@ pub async fn run(
                 if !args.dry_run {
                     details.extend(gaps.iter().map(|gap| format!("{name}: {gap}")));
                 }
-                rows.push(json!({ "name": name, "gaps": gaps, "commands": found.commands }));
+                rows.push(json!({ "name": name, "gaps": gaps, "commands": found.commands, "warnings": found.warnings }));
             }
             Err(error) => details.push(format!("{name}: {error}")),
         }
@@ -126,15 +129,16 @@ fn show(Server { name, .. }: &Server, found: &io::Result<Findings>) {
 /// Runs the commands, and surveys the server again. On a terminal, sudo can ask for a password.
 async fn prepare(server: &Server, found: &Findings) -> io::Result<Findings> {
     let has_terminal = tui_session::remote_command::terminals().0;
-    let script = format!("PATH=$PATH:/usr/sbin:/sbin; {}", found.commands.join("; "));
+    let seconds = LOCK_PATIENCE.as_secs().to_string();
+    let commands: Vec<_> = found.commands.iter().map(String::as_str).collect();
     let sudo: &[&str] = match (found.is_root, has_terminal) {
         (true, _) => &[],
         (false, true) => &["sudo"],
         (false, false) => &["sudo", "-n"],
     };
     print::note(format!("preparing {}", server.name));
-    let mut ssh =
-        server.link.attach(&[sudo, &["sh", "-ec", &script]].concat(), has_terminal).await?;
+    let argv = [sudo, &["sh", "-c", servers::RUN, "sh", &seconds], &commands].concat();
+    let mut ssh = server.link.attach(&argv, has_terminal).await?;
     if !has_terminal {
         ssh.stdin(std::process::Stdio::null());
     }
@@ -142,5 +146,11 @@ async fn prepare(server: &Server, found: &Findings) -> io::Result<Findings> {
     if !status.success() {
         return Err(io::Error::other(format!("sudo or a command has failed ({status})")));
     }
-    server.survey().await
+
+    // A runtime that was just installed shows its version only now.
+    let after = server.survey().await?;
+    for warning in after.warnings.iter().filter(|warning| !found.warnings.contains(warning)) {
+        server.warn(warning);
+    }
+    Ok(after)
 }

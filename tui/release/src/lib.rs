@@ -5,9 +5,10 @@
 //! Only a person's command calls [`file_edit`]. It takes the snapshots and builds the images, and
 //! sends the driver their ids.
 //!
-//! May depend on: `checkpoint`, `driver-client`, `driver-config`, `driver-doctor`, `driver-protocol`,
-//! `driver-sections`, `executor-os`, `executor-plugin`, `executor-remote`, `executor-results`,
-//! `executor-secret`, `executor-source`, `executor-util`, `reconciler-core`, `tui-session`, `tui-text`.
+//! May depend on: `checkpoint`, `driver-client`, `driver-config`, `driver-doctor`, `driver-project`,
+//! `driver-protocol`, `driver-sections`, `executor-os`, `executor-plugin`, `executor-proxy`,
+//! `executor-remote`, `executor-results`, `executor-secret`, `executor-source`, `executor-util`,
+//! `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;
@@ -20,6 +21,7 @@ mod git;
 pub mod history;
 mod idle;
 mod machines;
+mod runtimes;
 pub mod servers;
 mod ship;
 mod undeployed;

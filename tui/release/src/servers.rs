@@ -1,20 +1,26 @@
 //! Asks the hosts of a file what they lack, before anything is built for them.
 
-use std::{io, path::Path, time::Duration};
+use std::{collections::BTreeMap, io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
 use driver_config::Resolved;
-pub use driver_doctor::server_gaps::Findings;
-use driver_doctor::server_gaps::{Gap, Needs, SURVEY};
+pub use driver_doctor::server_gaps::{Findings, RUN};
+use driver_doctor::{
+    firewall::{self, Opening},
+    server_gaps::{Facts, Gap, Needs, SURVEY},
+};
 use executor_plugin::{ProviderEnv, ProviderOptions};
+use executor_proxy::service::listed_groups;
 use executor_remote::link::{Link, SshOptions, Target};
 use executor_secret::Secrets;
+use executor_source::{Snapshot, Store};
 use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{
-    desired::{ClusterShape, Location},
+    desired::{ClusterShape, Location, RunNodeGroupSpec},
+    id::GroupId,
     tree::CollectTree as _,
 };
-use tokio::{task::JoinSet, time::timeout};
+use tokio::{sync::OnceCell, task::JoinSet, time::timeout};
 use tui_session::{
     context::Context,
     output::{
@@ -23,7 +29,10 @@ use tui_session::{
     },
 };
 
-use crate::machines::{block_on, may_run_at};
+use crate::{
+    machines::{block_on, may_run_at},
+    runtimes::{self, Wanted},
+};
 
 /// The longest that a silent host delays `up` and `doctor`.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -36,12 +45,25 @@ pub struct Server {
     needs: Needs,
     /// True if its provider has `packages`. An earlier file may work in ways that the survey misses.
     is_described: bool,
+    runtimes: Vec<Wanted>,
+    /// All hosts of the file, including this one.
+    peers: Arc<[Peer]>,
+}
+
+struct Peer {
+    location: Location,
+    link: Link,
+    /// Its `peer_address`. Without one, `ssh` is asked for its host name once a firewall needs that.
+    address: OnceCell<String>,
 }
 
 impl Server {
     /// The hosts of the `ssh` providers that need anything.
     pub fn all(file: &Resolved, base_dir: &Path, paths: &StatePaths) -> Vec<Self> {
+        let shape = &file.loaded.shape;
+        let wanted = runtimes::wanted(shape, base_dir);
         let mut all = Vec::new();
+        let mut peers = Vec::new();
         for (provider, decl) in file.loaded.providers.iter().filter(|(_, decl)| decl.kind == "ssh")
         {
             // With the directory of the command's other links, they share one login.
@@ -55,27 +77,81 @@ impl Server {
                 base_dir: base_dir.to_owned(),
                 secrets: Secrets::default(),
             };
-            for (name, target) in Target::listed(&decl.options) {
+            let entries = decl.options.get("hosts").and_then(|list| list.as_array());
+            for ((name, target), entry) in
+                Target::listed(&decl.options).zip(entries.into_iter().flatten())
+            {
                 let location = Location::new(provider.clone(), Some(name.clone()));
                 let needs = needs_of(file, &decl.options, &location);
                 let link = Link::new(target, &SshOptions::of(&decl.options), &env);
+                let address = entry["peer_address"]
+                    .as_str()
+                    .map(|text| text.trim_matches(['[', ']']).to_owned());
+                peers.push(Peer {
+                    location: location.clone(),
+                    link: link.clone(),
+                    address: OnceCell::new_with(address),
+                });
+
+                let runs_here = |name: &GroupId| {
+                    shape.group(name).is_some_and(|group| may_run_at(shape, group, &location))
+                };
+                let mut runtimes = wanted.clone();
+                runtimes.retain(|wanted| wanted.groups.iter().any(runs_here));
                 all.push(Self {
                     name,
                     link,
                     location,
                     needs,
                     is_described: decl.options.contains_key("packages"),
+                    runtimes,
+                    peers: Arc::default(),
                 });
             }
         }
-        all.retain(|server| server.needs != Needs::default());
+
+        let peers = Arc::<[Peer]>::from(peers);
+        let has_traffic = shape.run_settings().ingress.is_some()
+            || shape.groups().any(|group| calls_others(group));
+        for server in &mut all {
+            server.needs.has_peers = has_traffic && peers.len() > 1;
+            server.peers = Arc::clone(&peers);
+        }
+        all.retain(Self::needs_anything);
         all
+    }
+
+    fn needs_anything(&self) -> bool {
+        self.needs != Needs::default() || !self.runtimes.is_empty()
     }
 
     pub async fn survey(&self) -> io::Result<Findings> {
         let arguments = self.needs.arguments();
         let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
-        Ok(self.needs.findings(&self.link.script(SURVEY, &arguments).await?))
+        let script = runtimes::survey(&self.runtimes) + SURVEY;
+        let mut output = self.link.script(&script, &arguments).await?;
+        if self.needs.meets_firewall(&Facts::of(&output)) {
+            output += &self.survey_firewall().await?;
+        }
+
+        let facts = Facts::of(&output);
+        let mut found = self.needs.findings(&facts);
+        found.warnings.extend(runtimes::mismatches(&self.runtimes, &facts));
+        Ok(found)
+    }
+
+    async fn survey_firewall(&self) -> io::Result<String> {
+        let mut addresses = Vec::new();
+        for peer in self.peers.iter() {
+            if self.needs.has_peers && peer.location != self.location {
+                addresses.push(peer.address.get_or_init(|| peer.link.host_name()).await.as_str());
+            }
+        }
+        self.link.script(firewall::SURVEY, &addresses).await
+    }
+
+    pub fn warn(&self, warning: &str) {
+        print::notes(&format!("warning: {}: {warning}", self.name));
     }
 }
 
@@ -96,7 +172,31 @@ fn needs_of(file: &Resolved, options: &ProviderOptions, location: &Location) -> 
             && !options.contains_key("docker.host"),
         port: low_port(shape, location, drives),
         lingering: drives,
+        openings: openings(shape, location, drives),
+        has_peers: false,
     }
+}
+
+fn calls_others(group: &RunNodeGroupSpec) -> bool {
+    !group.spec.services_used().is_empty() || listed_groups(&group.spec).next().is_some()
+}
+
+fn openings(shape: &ClusterShape, location: &Location, drives: bool) -> Vec<Opening> {
+    let public = ingress_at(shape, location, drives)
+        .into_iter()
+        .filter(|address| !address.ip().is_loopback());
+    let mut all: Vec<_> = public.map(|address| Opening::Port(address.port())).collect();
+
+    for group in shape.groups() {
+        if group.spec.shape.image.is_some()
+            && calls_others(group)
+            && may_run_at(shape, group, location)
+        {
+            all.push(Opening::DefaultBridge);
+            all.extend(group.spec.container().service_names.map(|_| Opening::OtherBridges));
+        }
+    }
+    all
 }
 
 fn has_containers(shape: &ClusterShape, location: &Location) -> bool {
@@ -105,11 +205,19 @@ fn has_containers(shape: &ClusterShape, location: &Location) -> bool {
         .any(|group| group.spec.shape.image.is_some() && may_run_at(shape, group, location))
 }
 
-fn low_port(shape: &ClusterShape, location: &Location, drives: bool) -> Option<u16> {
-    let ingress = shape.run_settings().ingress.as_ref()?;
+/// The addresses on which the host serves domains.
+fn ingress_at(shape: &ClusterShape, location: &Location, drives: bool) -> Vec<SocketAddr> {
+    let Some(ingress) = &shape.run_settings().ingress else { return Vec::new() };
     let listens = ingress.hosts.contains(location) || (drives && ingress.hosts.is_empty());
-    let lowest = ingress.http.port().min(ingress.https.port());
-    (listens && lowest < 1_024).then_some(lowest)
+    if listens { vec![ingress.http, ingress.https] } else { Vec::new() }
+}
+
+fn low_port(shape: &ClusterShape, location: &Location, drives: bool) -> Option<u16> {
+    ingress_at(shape, location, drives)
+        .iter()
+        .map(SocketAddr::port)
+        .min()
+        .filter(|port| *port < 1_024)
 }
 
 /// Surveys all `servers` at once. The results are in the order of their names.
@@ -143,10 +251,18 @@ pub fn check(servers: Vec<Server>, setup: &str) -> Result<(), Failure> {
     for (server, found) in survey_all(servers, PATIENCE)? {
         // The command itself reports a host that cannot be reached.
         let Ok(found) = found else { continue };
+        for warning in &found.warnings {
+            server.warn(warning);
+        }
+
         // A login can often turn on lingering by itself, which `up` tries.
-        let blocks = found.gaps.iter().any(|gap| !matches!(gap, Gap::Lingering | Gap::OrderlyStop));
-        matters |= blocks;
-        is_certain |= blocks && server.is_described && !found.commands.is_empty();
+        for gap in found.gaps.iter().filter(|gap| !matches!(gap, Gap::Lingering | Gap::OrderlyStop))
+        {
+            matters = true;
+            // A firewall may let the traffic in by a rule that the survey does not see.
+            let blocks = !matches!(gap, Gap::Firewall(_));
+            is_certain |= blocks && server.is_described && !found.commands.is_empty();
+        }
         details.extend(found.gaps.iter().map(|gap| format!("{}: {gap}", server.name)));
     }
     if is_certain {
@@ -163,7 +279,12 @@ pub fn check(servers: Vec<Server>, setup: &str) -> Result<(), Failure> {
 }
 
 /// Checks the hosts of which the file asks something new, so that a routine deploy does not wait.
-pub(crate) fn check_before_deploy(context: &Context) -> Result<(), Failure> {
+/// `taken` has the snapshot of each folder of `boot.source`.
+pub(crate) fn check_before_deploy(
+    context: &Context,
+    store: &Store,
+    taken: &BTreeMap<String, Snapshot>,
+) -> Result<(), Failure> {
     let Some(file) = &context.config.resolved else { return Ok(()) };
     let mut servers = Server::all(file, &context.base_dir(), &context.paths);
     if let Some(live) = context.config.applied().filter(|live| !live.origin().down) {
@@ -174,11 +295,26 @@ pub(crate) fn check_before_deploy(context: &Context) -> Result<(), Failure> {
                         != group.spec.source().map(|source| source.install)
             })
         });
-        servers.retain(|Server { location, needs, .. }| {
-            has_new_tools
+        // All hosts have the same declarations, so each is compared once.
+        let mut changed = BTreeMap::new();
+        for Server { location, needs, runtimes, .. } in &mut servers {
+            if has_new_tools
                 || needs.port != low_port(live, location, needs.lingering)
                 || !live.placement().locations(&location.provider).contains(location)
-        });
+            {
+                continue;
+            }
+
+            // The run works there already, so only warnings are left.
+            let earlier = openings(live, location, needs.lingering);
+            needs.openings.retain(|opening| !earlier.contains(opening));
+            *needs = Needs { openings: needs.openings.clone(), ..Needs::default() };
+            runtimes.retain(|wanted| {
+                let key = (wanted.groups.clone(), wanted.runtime);
+                *changed.entry(key).or_insert_with(|| wanted.differs_from(live, store, taken))
+            });
+        }
+        servers.retain(Server::needs_anything);
     }
     if servers.is_empty() { Ok(()) } else { check(servers, &context.command("host setup")) }
 }

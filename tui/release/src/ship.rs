@@ -46,11 +46,11 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     }
     let machines = Machines::of(context);
     // With `--attach`, the logins and the binaries are those of the driver's machine.
-    if context.remote.is_none() && !matches!(intent, Intent::OfflinePlan) {
+    let asks_hosts = context.remote.is_none() && !matches!(intent, Intent::OfflinePlan);
+    if asks_hosts {
         machines.survey().map_err(|error| Failure::internal("cannot contact the hosts", &error))?;
         machines.require_binaries()?;
         crate::clusters::warn(context, machines.clusters());
-        crate::servers::check_before_deploy(context)?;
     }
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
     note.is_forced = shape.origin().options.release.is_forced;
@@ -65,7 +65,11 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
         }
         mode = Mode::Keep;
     }
-    let mut specs = snapshots(context, &copy, (shape, mode), &mut note)?;
+    let mut taken = BTreeMap::new();
+    let mut specs = snapshots(context, &copy, (shape, mode), &mut note, &mut taken)?;
+    if asks_hosts {
+        crate::servers::check_before_deploy(context, &copy.store, &taken)?;
+    }
     let mut builder = Builder::new(context, &copy, mode, machines);
     specs.extend(images(context, shape, &mut builder, &mut note)?);
     let coded = shape.with_code(|it| specs.get(&it.group).unwrap_or(&it.spec).clone());
@@ -117,13 +121,15 @@ fn images(
 }
 
 /// The specs of the groups with `boot.source`, each with its snapshot. Also keeps `boot.files`.
+/// `taken` gets the snapshot of each folder.
 fn snapshots(
     context: &Context,
     copy: &WorkingCopy,
     (file, mode): (&ClusterShape, Mode),
     note: &mut ReleaseNote,
+    taken: &mut BTreeMap<String, Snapshot>,
 ) -> Result<BTreeMap<GroupId, NodeSpec>, Failure> {
-    let (mut specs, mut taken) = (BTreeMap::new(), BTreeMap::<String, Snapshot>::new());
+    let mut specs = BTreeMap::new();
     for group in file.groups() {
         let Some(source) = group.spec.source() else {
             if mode == Mode::Keep && context.remote.is_none() {

@@ -196,7 +196,8 @@ impl Link {
     }
 
     /// The name or address that the host has after the user's SSH config is applied.
-    pub(crate) async fn host_name(&self) -> String {
+    #[doc(hidden)]
+    pub async fn host_name(&self) -> String {
         // tidy: reads the output of ssh
         let settings = self.settings().await;
         let name = settings.lines().find_map(|line| line.strip_prefix("hostname "));

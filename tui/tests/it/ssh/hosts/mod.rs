@@ -6,4 +6,5 @@ mod guide;
 mod operators;
 mod orphans;
 mod retention;
+mod setup;
 mod support;
