@@ -274,12 +274,41 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
     let (group, site) = (&request.group, request.spec.location().and_then(|at| at.site));
     let place = site.map(|host| format!(" on host {host}")).unwrap_or_default();
     let message = format!("cannot deploy {group}{place}: {}", failure.message);
-    let has_setup = request
-        .spec
-        .source()
-        .is_some_and(|source| !source.setup.is_empty() || source.install.is_some());
-    let hint = has_setup.then(|| {
-        format!("`levelhead logs {group}` shows the output of the setup, which gets only the variables of `boot.setup_env`")
+    let source = request.spec.source();
+    let source = source.filter(|source| !source.setup.is_empty() || source.install.is_some());
+    let hint = source.map(|source| {
+        let boot = &request.spec.boot;
+        let names = boot.env.keys().chain(boot.secret_env.keys());
+        let withheld = names.filter(|name| *name != "PATH" && !source.setup_env.contains(name));
+        setup_hint(group, failure.message.as_str(), withheld)
     });
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+}
+
+/// Most setups fail for other reasons, so `boot.setup_env` is suggested only if the `output` names
+/// a variable that the setup did not get.
+fn setup_hint<'a>(
+    group: &GroupId,
+    output: &str,
+    mut withheld: impl Iterator<Item = &'a String>,
+) -> String {
+    let words: Vec<_> = output.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    let logs = format!("`levelhead logs {group}` shows the output of the setup");
+    match withheld.find(|name| words.contains(&name.as_str())) {
+        Some(name) => format!("{logs}, which does not get {name} unless `boot.setup_env` lists it"),
+        None => logs,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_setup_blames_only_a_variable_that_its_output_names() {
+        let withheld = ["PORT".to_owned(), "SECRET_KEY".to_owned()];
+        let hint = |output| setup_hint(&"web".parse().unwrap(), output, withheld.iter());
+        assert!(!hint("IMPORT error: command 'gcc' failed").contains("setup_env"));
+        assert!(hint("KeyError: 'SECRET_KEY'").contains("not get SECRET_KEY unless"));
+    }
 }
