@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::{
     KEPT, Outcome, atomic::can_go_back, deploy_jobs::is_kept_volume, rotation::with_variables,
-    routes, runs_at_deploy,
+    routes, runs_at_deploy, written::with_later_volumes,
 };
 use crate::{
     desired::{ClusterShape, NodeSpec, Resources, RunNodeGroupSpec, ShapeError},
@@ -85,10 +85,12 @@ pub fn restore(
         }
     };
 
-    if rollback.reverses_update {
-        return Ok(target);
-    }
-    Ok(with_later_variables(observed, [live, &target], rollback))
+    let target = if rollback.reverses_update {
+        target
+    } else {
+        with_later_variables(observed, [live, &target], rollback)
+    };
+    Ok(with_later_volumes(observed, [live, &target]))
 }
 
 /// The next generation of `live`, in which the groups have their earlier code. Counts stay.

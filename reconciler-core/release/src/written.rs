@@ -1,7 +1,10 @@
 //! The nodes whose written files a change leaves behind, and the deploys that a database among them stops.
 
+use alloc::{sync::Arc, vec::Vec};
+
+use super::rotation::with_variables;
 use crate::{
-    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec, VolumeMount},
     observed::{ClusterState, NodeRecord},
 };
 
@@ -52,4 +55,45 @@ pub fn same_directory(one: &NodeSpec, other: &NodeSpec) -> bool {
     one.provider == other.provider
         && one.setup_identity() == other.setup_identity()
         && snapshot(one) == snapshot(other)
+}
+
+/// The `target` of a rollback, in which old containers keep the volumes that they have got since.
+///
+/// A database has moved into such a volume, and the old code would start with an empty one. Processes
+/// need no help, because their earlier directories get the link too.
+pub(super) fn with_later_volumes(
+    observed: &ClusterState,
+    [live, target]: [&ClusterShape; 2],
+) -> ClusterShape {
+    if !live.run_settings().keep_databases {
+        return target.clone();
+    }
+
+    let mut specs = Vec::new();
+    for group in target.groups().filter(|group| group.spec.shape.image.is_some()) {
+        let Some(present) = live.group(&group.group) else { continue };
+        if present.spec.shape.image.is_none() {
+            continue;
+        }
+
+        // An old container that still serves has its own files, which are newer than the volume's copy.
+        let mut nodes = observed.group(&group.group).into_iter().flat_map(|seen| seen.records());
+        if nodes.any(|node| node.revision == group.revision && node.is_live()) {
+            continue;
+        }
+
+        let mut mounts = group.spec.volume_mounts();
+        let mut later = present.spec.volume_mounts();
+        later.retain(|new| !new.read_only && mounts.iter().all(|old| !overlaps(old, new)));
+        if !later.is_empty() {
+            mounts.append(&mut later);
+            let spec = NodeSpec::clone(&group.spec).with_volume_mounts(&mounts);
+            specs.push((group.group.clone(), Arc::new(spec)));
+        }
+    }
+    if specs.is_empty() { target.clone() } else { with_variables(target, specs) }
+}
+
+fn overlaps(one: &VolumeMount, other: &VolumeMount) -> bool {
+    one.name == other.name || one.path == other.path || one.written_path() == other.written_path()
 }

@@ -122,11 +122,11 @@ fn a_database_beside_the_code_gets_a_volume_for_that_file() {
     let Some(fleet) = Fleet::new("") else { return };
     let deploy = |exit: i32, version: &str, more: &str| {
         let command = format!(
-            r#"["sh", "-c", """cd /etc; [ -e rows ] || printf 'SQLite format 3\\000' > rows; \
+            r#"["sh", "-c", """[ -z "$FAILS" ] || exit 3; cd /etc; [ -e rows ] || printf 'SQLite format 3\\000' > rows; \
                 echo -n {version} >> rows; echo -n {version} >> $(readlink -f rows)-wal; exec sleep 3600"""]
             {more}"#
         );
-        let rest = "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\nkeep_databases = true\n";
+        let rest = "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\natomic = true\nkeep_databases = true\n";
         let rest = if more.is_empty() { &rest[rest.find("[deploy]").unwrap() - 1..] } else { rest };
         fleet
             .world
@@ -144,12 +144,23 @@ fn a_database_beside_the_code_gets_a_volume_for_that_file() {
     let list = r#"volumes = ["etc-rows:/etc/rows:file"]"#;
     let refused = deploy(71, "b", "");
     assert!(refused.contains(list), "{refused}");
+
+    // The old container is gone when this release fails, and its successor must find the rows.
+    let failing = format!("{list}\nenv.FAILS = 'yes'");
+    let printed = deploy(72, "b", &failing);
+    assert!(printed.contains("rolled back"), "{printed}");
+    until_written("aa");
+
     deploy(0, "b", list);
-    until_written("ab");
+    until_written("aab");
 
     let printed = deploy(0, "c", list);
     assert!(!printed.contains("Warning: its containers wrote"), "{printed}");
-    until_written("abc");
+    until_written("aabc");
+
+    // The first release had no volume.
+    fleet.world.expect(0, &["rollback", "--to", "1", "--file", "FILE", "--yes"]);
+    until_written("aabca");
     delete_all(&fleet, IMAGE);
 }
 
