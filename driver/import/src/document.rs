@@ -135,6 +135,10 @@ impl Table {
         self.lines.extend(value.iter().flat_map(|value| value.lines(path)));
     }
 
+    pub(super) fn comment(&mut self, text: &str) {
+        self.lines.push(format!("# {text}"));
+    }
+
     /// Sets a table with one line for each entry. An inline table could not be added to by a line.
     pub(super) fn set_each(&mut self, path: &str, entries: Vec<(String, Value)>) {
         for (name, value) in entries {

@@ -73,11 +73,6 @@ pub struct Site {
     pub secrets_file: String,
 }
 
-pub(super) struct ProviderNeeds {
-    pub(super) packages: BTreeSet<&'static str>,
-    pub(super) service_names: bool,
-}
-
 impl Site {
     /// Checks the addresses of the hosts, and the domains.
     pub fn new(uuid: Uuid, hosts: &[String], domains: &[String]) -> Result<Self> {
@@ -128,7 +123,7 @@ impl Site {
     }
 
     /// The tables of the provider, the driver, the ingress and the deploys.
-    pub(super) fn tables(&self, needs: &ProviderNeeds) -> Vec<Table> {
+    pub(super) fn tables(&self, packages: &BTreeSet<&str>, service_names: bool) -> Vec<Table> {
         let mut deploy = Table::single("deploy");
         deploy.set("atomic", Value::Flag(true));
         deploy.set("strict", Value::Flag(true));
@@ -143,8 +138,8 @@ impl Site {
         let mut provider = Table::new("provider", PROVIDER);
         provider.set("kind", Value::text("ssh"));
         provider.set_list("hosts", self.hosts.iter().map(entry).collect());
-        provider.set("packages", Value::texts(needs.packages.iter().copied()));
-        provider.set("service_names", needs.service_names.then_some(Value::Flag(true)));
+        provider.set("packages", Value::texts(packages.iter().copied()));
+        provider.set("service_names", service_names.then_some(Value::Flag(true)));
         let mut driver = Table::single("driver");
         driver.set("host", first);
         let mut ingress = Table::single("ingress");
@@ -175,22 +170,6 @@ impl Site {
     /// do. Readiness stays a matter of the port, so that a slow page takes no node out of service.
     /// Each new node is then watched, and the errors that visitors get can fail its update.
     pub(super) fn guard(&self, group: &mut Table) {
-        self.probe(group);
-        self.judge(group);
-    }
-
-    /// Lets the visitors of a web server judge an application behind it that has no probe. That server keeps
-    /// the old address until the update ends, so the update does not wait for them.
-    pub(super) fn judge_behind(&self, group: &mut Table) {
-        self.judge(group);
-        group.set("policy.update.observation", self.has_domains().then(|| Value::text("0s")));
-    }
-
-    fn judge(&self, group: &mut Table) {
-        group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
-    }
-
-    pub(super) fn probe(&self, group: &mut Table) {
         group.set("policy.probes.readiness", Value::tcp_probe("http"));
         // With these, it gets as far as a visitor does, past checks of the host and the scheme.
         let headers = self.domains.first().map(|domain| {
@@ -204,8 +183,17 @@ impl Site {
             ("interval", Some(Value::text("1s"))),
             ("failures", Some(Value::Number(100))),
         ]);
+        group.comment("100 tries are the most. For a slower start, raise the interval.");
         group.set("policy.probes.startup", probe);
         group.set("policy.update.observation", self.has_hosts().then(|| Value::text("5s")));
+        group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
+    }
+
+    /// Lets the visitors of a web server judge an application behind it that has no probe. That server keeps
+    /// the old address until the update ends, so the update does not wait for them.
+    pub(super) fn judge_behind(&self, group: &mut Table) {
+        group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
+        group.set("policy.update.observation", self.has_domains().then(|| Value::text("0s")));
     }
 
     /// The service `web` in front of `group`. It listens on `listen` if there is no domain.

@@ -3,18 +3,24 @@
 use std::{collections::BTreeMap, path::Path};
 
 use driver_config::instructions;
-use driver_sections::Build;
+use executor_source::scan::normalized;
+use reconciler_core::tree::CollectTree as _;
 
-use super::{
-    Facts, Folder,
+use crate::{
+    Basis::{Declared, Guessed},
+    Facts, Folder, env_files, languages,
     meaning::{self, DEVELOPMENT, PRODUCTION, has_word, is_one_of},
+    shell,
+    template::Template,
 };
-use crate::template::Template;
 
 /// This also stops a variable that doubles on every line.
 const LINE_BYTES_MAX: usize = 8 << 10;
 /// The most scripts that are followed from an image's command.
 const SCRIPTS_MAX: usize = 12;
+/// The ports of base images and programs that need no setting.
+const USUAL_PORTS: [(&str, u16); 3] =
+    [("unprivileged aspnet", 8080), ("nginx httpd apache caddy", 80), ("fastapi uvicorn", 8000)];
 
 #[derive(Clone, Default)]
 pub struct Stage {
@@ -27,6 +33,8 @@ pub struct Stage {
     pub volumes: Vec<String>,
     pub entrypoint: String,
     pub command: String,
+    /// The paths that it or an earlier stage copies from the context.
+    pub copied: Vec<String>,
 }
 
 #[derive(Clone, Default)]
@@ -37,60 +45,64 @@ pub struct Dockerfile {
     pub stages: Vec<Stage>,
     /// Each `ARG`, with its default.
     pub args: BTreeMap<String, String>,
-    /// The paths that it copies from its context.
-    pub copied: Vec<String>,
 }
 
 impl Dockerfile {
-    /// The project's files for production, the best first.
-    pub fn all(folder: &Folder<'_>) -> Vec<Self> {
-        let paths =
-            folder.own_files().filter(|path| is_dockerfile(path) && !has_word(path, DEVELOPMENT));
+    /// The project's files for production that are equally good.
+    pub fn best(folder: &Folder) -> Vec<Self> {
+        let paths = folder.own_files().filter(|path| is_dockerfile(path));
+        let paths = paths.filter(|path| !has_word(path, DEVELOPMENT));
         let mut all: Vec<_> = paths.map(|path| Self::read(folder, path)).collect();
+
         all.retain(|file| {
-            let is_usual = file.rank().0 < 2;
-            let is_application =
-                file.context == "." && !file.copied.is_empty() && file.stage().port().is_some();
-            // Heroku's samples only download its builder.
-            (is_usual || is_application) && !folder.mentions(&file.path, &["/buildpacks/"])
+            let stage = file.stage();
+            let is_whole = file.context == "." || languages::manifest(folder).is_none();
+            let serves = is_whole && !stage.copied.is_empty() && stage.port().is_some();
+            // A file that only runs a buildpack says nothing about the application.
+            (file.rank() < 2 || serves) && !folder.mentions(&file.path, &["/buildpacks/"])
         });
-        all.sort_by_key(Self::rank);
+        let best = all.iter().map(Self::rank).min();
+        all.retain(|file| Some(file.rank()) == best);
         all
     }
 
-    pub fn rank(&self) -> (u8, bool) {
-        let place = match (self.path.contains('/'), has_word(&self.path, "prod production")) {
+    fn rank(&self) -> u8 {
+        match (self.path.contains('/'), has_word(&self.path, "prod production")) {
             (false, true) => 0,
             (false, false) if is_one_of(&self.path, "Dockerfile Containerfile") => 1,
             (true, true) => 2,
-            _ => 3,
-        };
-        (place, !(has_word(&self.path, "default") || Path::new(&self.path).ends_with("Dockerfile")))
+            _ if has_word(&self.path, "default")
+                || meaning::base_name(&self.path) == "Dockerfile" =>
+            {
+                3
+            }
+            _ => 4,
+        }
     }
 
-    pub fn read(folder: &Folder<'_>, path: &str) -> Self {
+    /// Also chooses its context, and a stage if the last one is not for a server.
+    pub fn read(folder: &Folder, path: &str) -> Self {
         let mut file = Self::parse(&folder.text(path));
         path.trim_start_matches("./").clone_into(&mut file.path);
-        let own = file.path.rsplit_once('/').map_or(".", |(own, _)| own);
-        let found_in = |dir: &str| {
-            file.copied.iter().filter(|path| folder.has(&format!("{dir}/{path}"))).count()
-        };
-        let has_manifest =
-            ["package.json", "go.mod", "Gemfile", "requirements.txt", "pyproject.toml"]
-                .iter()
-                .any(|name| folder.has(&format!("{own}/{name}")));
+
+        let copied = file.stage().copied;
+        let found_in =
+            |dir| copied.iter().filter(|path| folder.has(&format!("{dir}/{path}"))).count();
+        let own = Folder::parent(&file.path);
+        let has_manifest = languages::manifest(&folder.inside(own)).is_some();
         let is_own = found_in(own) + usize::from(has_manifest) > found_in(".");
-        file.context = if is_own { own } else { "." }.to_owned();
-        if has_word(&file.stage().name, DEVELOPMENT) {
-            let runnable = file
-                .stages
-                .iter()
-                .filter(|stage| !has_word(&stage.name, DEVELOPMENT) && !stage.name.is_empty());
-            let runnable =
-                runnable.filter(|stage| stage.has_command() || has_word(&stage.name, PRODUCTION));
-            file.target = runnable
-                .max_by_key(|stage| has_word(&stage.name, PRODUCTION))
-                .map(|stage| stage.name.clone());
+        file.context = String::from(if is_own { own } else { "." });
+
+        let is_aside =
+            |name: &str| has_word(name, DEVELOPMENT) || has_word(name, "arm arm64 armv7 aarch64");
+        if is_aside(&file.stage().name) {
+            let named =
+                file.stages.iter().filter(|stage| !stage.name.is_empty() && !is_aside(&stage.name));
+            let best =
+                named.max_by_key(|stage| (has_word(&stage.name, PRODUCTION), stage.has_command()));
+            let best =
+                best.filter(|stage| stage.has_command() || has_word(&stage.name, PRODUCTION));
+            file.target = best.map(|stage| stage.name.clone());
         }
         file
     }
@@ -105,45 +117,35 @@ impl Dockerfile {
             let filled =
                 Template::parse(rest, &lookup).filter(|text| text.added_bytes() < LINE_BYTES_MAX);
             let filled = filled.map_or_else(|| rest.to_owned(), |text| text.value());
-            let mut words: Vec<String> = serde_json::from_str(&filled)
-                .or_else(|_not_json| shell_words::split(&filled))
-                .unwrap_or_default();
+            let words =
+                serde_json::from_str(&filled).or_else(|_not_json| shell_words::split(&filled));
+            let mut words: Vec<String> = words.unwrap_or_default();
             let is_local = !words.iter().any(|word| word.starts_with("--from"));
             let whole = words.join(" ");
             words.retain(|word| !word.starts_with("--"));
             let Some(first) = words.first() else { continue };
+
+            let paths = words.iter().map(|word| word.trim_matches(['[', ']', ',']).to_owned());
+            let ports = words.iter().flat_map(|word| word.trim_end_matches("/tcp").parse::<u16>());
+            let workdir = Path::new("/").join(&stage.workdir).join(first);
             match verb.to_ascii_uppercase().as_str() {
                 "FROM" => {
+                    let copied = stage.copied.clone();
                     file.stages.push(stage);
-                    let earlier =
-                        file.stages.iter().find(|stage| stage.name.eq_ignore_ascii_case(first));
-                    stage = earlier
-                        .cloned()
-                        .unwrap_or_else(|| Stage { base: first.clone(), ..Stage::default() });
-                    stage.name = words.get(2).cloned().unwrap_or_default();
+                    let earlier = file.stages.iter().find(|stage| is_one_of(&stage.name, first));
+                    let new = Stage { base: first.clone(), ..Stage::default() };
+                    let name = words.get(2).cloned().unwrap_or_default();
+                    stage = Stage { name, copied, ..earlier.cloned().unwrap_or(new) };
                 }
-                "ARG" => {
-                    for (name, default) in words.iter().map(|word| assignment(word)) {
-                        file.args.entry(name).or_insert(default);
-                    }
-                }
-                "ENV" if first.contains('=') => {
-                    stage.env.extend(words.iter().map(|word| assignment(word)));
-                }
+                "ARG" => file.args = words.iter().map(assignment).chain(file.args).collect_tree(),
+                "ENV" if first.contains('=') => stage.env.extend(words.iter().map(assignment)),
                 "ENV" => stage.env.extend([(first.clone(), words[1..].join(" "))]),
-                "WORKDIR" => {
-                    stage.workdir =
-                        Path::new("/").join(&stage.workdir).join(first).display().to_string();
-                }
-                "EXPOSE" => stage.exposed.extend(
-                    words.iter().flat_map(|word| word.trim_end_matches("/tcp").parse::<u16>()),
-                ),
-                "VOLUME" => stage
-                    .volumes
-                    .extend(words.iter().map(|word| word.trim_matches(['[', ']', ',']).to_owned())),
+                "WORKDIR" => stage.workdir = workdir.display().to_string(),
+                "EXPOSE" => stage.exposed.extend(ports),
+                "VOLUME" => stage.volumes.extend(paths),
                 "ENTRYPOINT" => stage.entrypoint = whole,
                 "CMD" => stage.command = whole,
-                "COPY" | "ADD" if is_local => file.copied.extend(words.into_iter().rev().skip(1)),
+                "COPY" | "ADD" if is_local => stage.copied.extend(paths.rev().skip(1)),
                 _ => {}
             }
         }
@@ -156,36 +158,47 @@ impl Dockerfile {
         named.or(self.stages.last()).cloned().unwrap_or_default()
     }
 
-    /// True if the image has the whole project, and so its tools for migrations.
-    pub fn copies_everything(&self) -> bool {
-        self.copied.iter().any(|path| is_one_of(path, ". ./"))
+    /// The folder of the code that it runs. In a monorepo, that may be below its context.
+    pub fn application(&self) -> &str {
+        let own = Folder::parent(&self.path);
+        if Path::new(&self.stage().workdir).ends_with(own) { own } else { &self.context }
     }
 
-    pub fn build(&self) -> Build {
+    /// True if it copies `path`, which starts at the cluster file, or a folder above or below that.
+    pub fn copies(&self, path: &Path) -> bool {
+        let path = normalized(path);
+        self.stage().copied.iter().any(|copied| {
+            let copied =
+                normalized(&Path::new(&self.context).join(copied.trim_matches(['/', '*'])));
+            path.starts_with(&copied) || (copied.starts_with(&path) && copied.extension().is_none())
+        })
+    }
+
+    /// Its path from its context, unless it has the usual name.
+    pub fn name(&self) -> Option<String> {
         let name = self.path.strip_prefix(&format!("{}/", self.context)).unwrap_or(&self.path);
-        let dockerfile = (name != "Dockerfile").then(|| name.to_owned());
-        Build {
-            context: self.context.clone(),
-            dockerfile,
-            target: self.target.clone(),
-            ..Build::default()
-        }
+        (name != "Dockerfile").then(|| name.to_owned())
     }
 
     pub fn add_facts(&self, facts: &mut Facts) {
         let stage = self.stage();
+        facts.is_image = true;
         for path in &stage.volumes {
-            facts.add_data(&self.path, path);
+            facts.add_data(Declared(&self.path), path);
         }
+
         for (name, value) in stage.env.iter().filter(|(_, value)| !value.is_empty()) {
             if meaning::ends_in(name, "ipv6") {
                 facts.warn(&self.path, format!("it sets {name}, but containers reach each other over IPv4; remove that line"));
             }
             if meaning::is_random(name)
-                || super::env_files::is_database_file(value)
+                || env_files::is_database_file(value)
                 || meaning::for_production(name, value, &facts.domains).is_some()
             {
-                super::env_files::read_sample(&self.path, name, value, facts);
+                env_files::read_variable(Guessed(&self.path), name, value, facts);
+            } else {
+                facts.variables.insert(name.clone());
+                facts.settled.insert(name.clone());
             }
         }
     }
@@ -196,52 +209,39 @@ impl Stage {
         !self.command.is_empty() || !self.entrypoint.is_empty()
     }
 
-    pub fn port(&self) -> Option<u16> {
+    /// The port that it exposes, or that its variable or its command names.
+    pub fn declared_port(&self) -> Option<u16> {
         let of_variable = self.env.get("PORT").and_then(|port| meaning::leading_port(port));
-        let start = format!("{} {}", self.entrypoint, self.command);
-        let of_program = || {
-            let rows = [
-                ("unprivileged aspnet", 8080),
-                ("nginx httpd apache caddy", 80),
-                ("fastapi uvicorn", 8000),
-            ];
-            rows.iter()
-                .find(|(words, _)| has_word(&self.base, words) || has_word(&start, words))
-                .map(|(_, port)| *port)
-        };
-        let of_command = crate::shell::own_port(&start).map(|(port, _)| port);
-        meaning::http_port(&self.exposed).or(of_variable).or(of_command).or_else(of_program)
+        let of_command = shell::own_port(&format!("{} {}", self.entrypoint, self.command));
+        meaning::http_port(&self.exposed).or(of_variable).or(of_command.map(|(port, _)| port))
+    }
+
+    pub fn port(&self) -> Option<u16> {
+        let programs = format!("{} {} {}", self.base, self.entrypoint, self.command);
+        let usual = USUAL_PORTS.iter().find(|(words, _)| has_word(&programs, words));
+        self.declared_port().or(usual.map(|(_, port)| *port))
     }
 }
 
-fn assignment(word: &str) -> (String, String) {
-    let (name, value) = word.split_once('=').unwrap_or((word, ""));
+fn assignment(word: impl AsRef<str>) -> (String, String) {
+    let (name, value) = word.as_ref().split_once('=').unwrap_or((word.as_ref(), ""));
     (name.to_owned(), value.to_owned())
 }
 
 pub fn is_dockerfile(path: &str) -> bool {
-    let name = path.rsplit('/').next().unwrap_or(path);
-    has_word(name, "dockerfile containerfile")
-        && !meaning::ends_in(name, "dockerignore sh md tt erb j2 template")
+    has_word(meaning::base_name(path), "dockerfile containerfile")
+        && !meaning::ends_in(path, "dockerignore sh md tt erb j2 template yml yaml")
 }
 
 /// `command`, followed by the project's scripts that it may run.
-pub fn with_scripts(folder: &Folder<'_>, command: &str) -> String {
+pub fn with_scripts(folder: &Folder, command: &str) -> String {
+    let is_script = |path: &&str| has_word(path, "sh conf ini Procfile bin entrypoint start");
+    let mut scripts: Vec<_> = folder.own_files().filter(is_script).collect();
     let mut text = command.to_owned();
-    let mut scripts: Vec<_> = folder
-        .own_files()
-        .filter(|path| {
-            meaning::ends_in(path, "sh conf Procfile")
-                || path.starts_with("bin/")
-                || has_word(path, "entrypoint start")
-        })
-        .collect();
     for _ in 0..SCRIPTS_MAX {
-        let names: Vec<_> =
-            text.split(|c: char| c.is_whitespace() || "/\"';".contains(c)).collect();
-        let is_named =
-            |path: &&str| path.rsplit('/').next().is_some_and(|name| names.contains(&name));
-        let Some(next) = scripts.iter().position(is_named) else { break };
+        let names: Vec<_> = text.split([' ', '\n', '/', '"', '\'', ';']).collect();
+        let next = scripts.iter().position(|path| names.contains(&meaning::base_name(path)));
+        let Some(next) = next else { break };
         text = format!("{text}\n{}", folder.statements(scripts.remove(next)));
     }
     text

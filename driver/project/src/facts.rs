@@ -5,11 +5,34 @@ use std::{
     path::Path,
 };
 
-use super::meaning::{self, is_one_of};
-use crate::outcome::{Note, Question, Rank};
+use crate::{
+    Folder, env_files,
+    meaning::{self, is_one_of},
+    outcome::{Note, Question, Rank},
+};
 
 pub const WEB: &str = "web";
 pub const RELEASE: &str = "release";
+
+/// How the user finds out whether each kind of guess was right.
+pub mod check {
+    pub const BUILD: &str = "the first `up` shows whether it builds and starts";
+    pub const PORT: &str = "the first `up` names the real port if it is another";
+    pub const DATA: &str = "`up` lists the files that nodes write outside `boot.volumes`";
+    pub const DATABASE: &str = "check that the program finds it by the variables in `boot.env`";
+    pub const MIGRATION: &str = "after the first `up`, open a page that reads the database";
+    pub const VARIABLE: &str = "compare with the project's instructions for production";
+    pub const EXAMPLE: &str = "if a node's log asks for one, add it to `boot.env`";
+}
+
+/// The file that a fact comes from.
+#[derive(Clone, Copy)]
+pub enum Basis<'a> {
+    /// The file states the fact.
+    Declared(&'a str),
+    /// The file only suggests it.
+    Guessed(&'a str),
+}
 
 /// The user's answers, which win over every file.
 #[derive(Clone, Debug, Default)]
@@ -48,17 +71,8 @@ impl Engine {
         }
     }
 
-    pub const fn title(self) -> &'static str {
-        match self {
-            Self::Postgres => "PostgreSQL",
-            Self::Mariadb => "MariaDB",
-            Self::Redis => "Redis",
-        }
-    }
-
-    /// True if a project needs only one of the two.
-    pub(crate) fn replaces(self, other: Self) -> bool {
-        (self == Self::Redis) == (other == Self::Redis)
+    pub fn is_sql(self) -> bool {
+        self != Self::Redis
     }
 }
 
@@ -67,76 +81,116 @@ impl Engine {
 pub enum Secret {
     Optional,
     Required,
-    /// Any random value will do.
+    /// Any random value will do, unless data exists that depends on the present one.
     Random,
-    File(&'static str),
+    /// The password of a database that `init` adds.
+    New,
+    File(String),
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Facts {
     pub domains: Vec<String>,
+    pub choices: Choices,
+    /// The env file that gets the generated secrets.
+    pub secrets_file: String,
+    /// The user's own values, and those that were generated earlier.
+    pub known: BTreeMap<String, String>,
+    pub is_image: bool,
+    /// True if a Compose file lists all servers of the project.
+    pub is_stack: bool,
+    /// True if its container uses the server's network, so that visitors can bypass the gateway.
+    pub has_public_port: bool,
     pub port: Option<u16>,
     /// Shell commands by the name of their group.
     pub commands: Vec<(String, String)>,
     /// The paths that hold data. A relative one starts at the code.
     pub data: Vec<String>,
+    /// True if a file lists the volumes of the image, so that none is guessed.
+    pub has_declared_data: bool,
     /// The variables that name a database file, each with its value and that file.
     pub sqlite: BTreeMap<String, (String, String)>,
     pub env: BTreeMap<String, String>,
+    /// The variables that the image or its Compose service sets, and that no guess replaces.
+    pub settled: BTreeSet<String>,
     pub build_args: BTreeMap<String, String>,
     pub stop_signal: Option<String>,
     pub secrets: BTreeMap<String, Secret>,
+    /// The variables whose values come from an example.
+    pub samples: BTreeSet<String>,
     pub databases: Vec<Engine>,
-    /// The databases that are on another machine, or that a file takes the place of.
+    /// The databases that are elsewhere, or that a file takes the place of.
     pub provided: Vec<Engine>,
     /// The place of data that exists already, and that may depend on the present secrets.
     pub existing_data: Option<String>,
-    /// The variables that the application reads.
+    /// The variables that the project's settings and env files name.
     pub variables: BTreeSet<String>,
     /// The scheme of each variable that holds the URL of a database.
     pub schemes: BTreeMap<String, String>,
+    /// The files that are used, although no note names them.
+    pub read_files: Vec<String>,
     pub questions: Vec<Question>,
-    taken: Vec<(String, Vec<String>)>,
+    /// For each file, the declared facts, and the guesses by their check.
+    taken: Vec<(String, Option<&'static str>, Vec<String>)>,
     warnings: Vec<Note>,
 }
 
 impl Facts {
-    pub fn new(domains: &[String], choices: &Choices) -> Self {
-        Self {
+    /// Starts with the user's choices and own values.
+    pub fn new(folder: &Folder, domains: &[String], choices: &Choices, secrets_file: &str) -> Self {
+        let mut facts = Self {
             domains: domains.to_vec(),
+            choices: choices.clone(),
+            secrets_file: secrets_file.to_owned(),
             port: choices.port,
             databases: choices.with.clone(),
             ..Self::default()
+        };
+        env_files::read_known(folder, &mut facts);
+        facts
+    }
+
+    pub fn took(&mut self, file: &str, what: impl Into<String>) {
+        self.record(Basis::Declared(file), "", what.into());
+    }
+
+    pub fn guess(&mut self, file: &str, check: &'static str, what: impl Into<String>) {
+        self.record(Basis::Guessed(file), check, what.into());
+    }
+
+    fn record(&mut self, basis: Basis<'_>, check: &'static str, what: String) {
+        let (file, check) = match basis {
+            Basis::Declared(file) => (file, None),
+            Basis::Guessed(file) => (file, Some(check)),
+        };
+        match self.taken.iter_mut().find(|(known, how, _)| known == file && *how == check) {
+            Some((.., all)) if all.contains(&what) => {}
+            Some((.., all)) => all.push(what),
+            None => self.taken.push((file.to_owned(), check, vec![what])),
         }
     }
 
-    pub fn took(&mut self, source: &str, what: impl Into<String>) {
-        let what = what.into();
-        match self.taken.iter_mut().find(|(known, _)| known == source) {
-            Some((_, all)) if all.contains(&what) => {}
-            Some((_, all)) => all.push(what),
-            None => self.taken.push((source.to_owned(), vec![what])),
+    pub fn warn(&mut self, file: &str, message: impl Into<String>) {
+        self.warnings.push(Note::general(Path::new(file), message).ranked(Rank::Action));
+    }
+
+    pub fn notes(&self) -> Vec<Note> {
+        let mut notes = Vec::new();
+        for (file, check, all) in &self.taken {
+            let note = |message| Note::general(Path::new(file), message);
+            notes.push(match check {
+                Some(check) => note(format!("{}; {check}", all.join(", "))).ranked(Rank::Guess),
+                None => note(all.join(", ")),
+            });
         }
+        [notes, self.warnings.clone()].concat()
     }
 
-    pub fn warn(&mut self, source: &str, message: impl Into<String>) {
-        self.warnings.push(Note::general(Path::new(source), message).ranked(Rank::Action));
-    }
-
-    pub fn adopt_warnings(&mut self, other: Self) {
-        self.warnings.extend(other.warnings);
-    }
-
-    pub fn notes(&self) -> impl Iterator<Item = Note> {
-        let taken =
-            self.taken.iter().map(|(source, all)| Note::general(Path::new(source), all.join(", ")));
-        taken.chain(self.warnings.iter().cloned())
-    }
-
-    pub fn set_port(&mut self, source: &str, port: Option<u16>) {
+    pub fn set_port(&mut self, basis: Basis<'_>, port: Option<u16>) {
         if let (None, Some(port @ 1..)) = (self.port, port) {
             self.port = Some(port);
-            self.took(source, format!("port {port}"));
+            self.record(basis, check::PORT, format!("port {port}"));
         }
     }
 
@@ -144,58 +198,69 @@ impl Facts {
         self.commands.iter().find(|(known, _)| known == name).map(|(_, line)| line.as_str())
     }
 
-    pub fn add_command(&mut self, source: &str, name: &str, line: &str) {
-        if self.command(name).is_none() {
-            self.commands.push((name.to_owned(), line.to_owned()));
-            self.took(
-                source,
-                if name == RELEASE {
-                    "the migration".to_owned()
-                } else {
-                    format!("the command of {name}")
-                },
-            );
+    pub fn add_command(&mut self, basis: Basis<'_>, name: &str, line: &str) {
+        if self.command(name).is_some() {
+            return;
+        }
+        self.commands.push((name.to_owned(), line.to_owned()));
+        match name {
+            RELEASE => self.record(basis, check::MIGRATION, "the migration".to_owned()),
+            _ => self.record(basis, check::BUILD, format!("the command of {name}")),
         }
     }
 
-    pub fn add_data(&mut self, source: &str, path: &str) {
+    pub fn add_data(&mut self, basis: Basis<'_>, path: &str) {
         let path = path.trim_start_matches("./").trim_end_matches('/');
         let is_plain = !path.is_empty()
             && !path.contains(['$', ':', '*', '%', '{', '<'])
             && !path.split('/').any(|part| is_one_of(part, ". .."));
-        if is_plain && !self.data.iter().any(|known| Path::new(path).starts_with(known)) {
+        let is_declared = matches!(basis, Basis::Declared(_));
+        self.has_declared_data |= is_declared;
+        let is_open = is_declared || !(self.is_image && self.has_declared_data);
+        if is_plain && is_open && !self.data.iter().any(|known| Path::new(path).starts_with(known))
+        {
             self.data.push(path.to_owned());
-            self.took(source, format!("data in {path}"));
+            self.record(basis, check::DATA, format!("data in {path}"));
         }
     }
 
-    pub(crate) fn set_env(&mut self, source: &str, name: &str, value: &str) {
-        if meaning::is_usable(name) && !self.env.contains_key(name) {
+    pub fn set_env(&mut self, basis: Basis<'_>, name: &str, value: &str) {
+        let is_open = !self.env.contains_key(name) && !self.settled.contains(name);
+        // The user's own value stays, unless it is one for development.
+        let own = self.known.get(name);
+        if meaning::is_usable(name)
+            && is_open
+            && own.is_none_or(|own| meaning::for_production(name, own, &self.domains).is_some())
+        {
             self.env.insert(name.to_owned(), value.to_owned());
-            self.took(source, name);
+            self.record(basis, check::VARIABLE, format!("{name}={value}"));
         }
     }
 
-    pub(crate) fn add_secret(&mut self, name: &str, kind: Secret) {
+    pub fn add_secret(&mut self, name: &str, kind: Secret) {
         if meaning::is_usable(name) {
-            self.variables.insert(name.to_owned());
             let kind = if meaning::is_random(name) { kind.max(Secret::Random) } else { kind };
             let strongest = self.secrets.remove(name).max(Some(kind));
             self.secrets.extend(strongest.map(|kind| (name.to_owned(), kind)));
         }
     }
 
-    pub fn need(&mut self, source: &str, engine: Engine) {
-        if !self.databases.iter().chain(&self.provided).any(|known| known.replaces(engine)) {
+    /// True if the project has that database, or another that takes its place.
+    pub fn has(&self, engine: Engine) -> bool {
+        self.databases.iter().chain(&self.provided).any(|known| known.is_sql() == engine.is_sql())
+    }
+
+    pub fn need(&mut self, basis: Basis<'_>, engine: Engine) {
+        if !self.has(engine) {
             self.databases.push(engine);
-            self.took(source, format!("needs {}", engine.title()));
+            self.record(basis, check::DATABASE, format!("needs {}", engine.name()));
         }
     }
 
     /// Chooses among the parts that could serve the site.
-    pub fn choose_web(&mut self, candidates: Vec<String>, choices: &Choices) -> Option<String> {
-        let first = choices.web.clone().or_else(|| candidates.first().cloned());
-        if choices.web.is_none() && candidates.len() > 1 {
+    pub fn choose_web(&mut self, candidates: Vec<String>) -> Option<String> {
+        let first = self.choices.web.clone().or_else(|| candidates.first().cloned());
+        if self.choices.web.is_none() && candidates.len() > 1 {
             self.questions.push(Question::Web(candidates));
         }
         first

@@ -1,93 +1,215 @@
-//! The conventions of frameworks: their mode, keys, data, migrations and databases.
+//! The conventions of frameworks and libraries. Each holds for every project that uses one, but a
+//! project can override it, so each gives a guess.
 
-use super::{
-    Engine, Facts, Folder, Secret, env_files,
+use std::path::Path;
+
+use serde_json::Value;
+
+use self::{
+    Convention::{Data, Key, Migration, Needs, Reads, Set, Settings, Trust, Unsupported, Worker},
+    Sign::{File, Language, Package},
+};
+use crate::{
+    Basis::Guessed,
+    Engine, Facts, Folder, RELEASE, Secret, WEB, check, django,
+    dockerfile::Dockerfile,
+    env_files, languages,
     meaning::{self, has_word, is_one_of},
+    platforms::entries,
+    python,
 };
 
-const MANIFESTS: &str = "package.json Gemfile requirements.txt requirements/base.txt pyproject.toml Pipfile go.mod Cargo.toml mix.exs pom.xml build.gradle composer.json";
-/// A folder with such a name that git ignores holds data.
-const DATA_NAMES: &str = "attachments data db dbs files instance media storage upload uploads";
-/// Like a dotfile, such a file only keeps its folder in git.
-const PLACEHOLDERS: &str = "delete.me empty keep placeholder readme readme.md readme.txt";
-const MASTER_KEYS: &str = "config/credentials/production.key config/master.key";
+/// How a project shows that it uses a framework. Each text is a list of alternatives.
+#[derive(Clone, Copy)]
+enum Sign {
+    File(&'static str),
+    /// The manifest of the project's main language.
+    Language(&'static str),
+    /// A dependency with this name, or with this name and a suffix.
+    Package(&'static str),
+}
 
-struct Framework {
-    /// A file that marks it, and a text in that.
-    mark: (&'static str, &'static str),
-    env: &'static [(&'static str, &'static str)],
-    key: Option<&'static str>,
-    data: Option<&'static str>,
-    migration: Option<&'static str>,
+enum Convention {
+    /// Variables for production.
+    Set(&'static str),
+    /// Variables that make its server believe the gateway's `X-Forwarded-*` headers.
+    Trust(&'static str),
+    /// A secret that only has to be random.
+    Key(&'static str),
+    Data(&'static str),
+    Migration(&'static str),
     /// Variables that it reads without the project naming them.
-    variables: &'static [&'static str],
+    Reads(&'static str),
+    /// Files that name the project's own variables.
+    Settings(&'static str),
+    Needs(Engine),
+    /// The command of a worker, for a project that lists no processes.
+    Worker(&'static str),
+    /// A server that there is no template for.
+    Unsupported(&'static str),
 }
 
-const PLAIN: Framework =
-    Framework { mark: ("", ""), env: &[], key: None, data: None, migration: None, variables: &[] };
+const RAILS: Sign = File("config/application.rb");
+const LARAVEL: Sign = File("artisan");
+const SPRING: Sign = Package("spring-boot");
+const PYTHON: &str = "pyproject.toml requirements.txt Pipfile setup.py manage.py";
+/// Gunicorn and Uvicorn otherwise trust only a proxy on 127.0.0.1.
+pub const TRUST_OF_PYTHON: &str = "FORWARDED_ALLOW_IPS=*";
 
-const FRAMEWORKS: &[Framework] = &[
-    Framework {
-        mark: ("config/application.rb", ""),
-        env: &[
-            ("RAILS_ENV", "production"),
-            ("RAILS_LOG_TO_STDOUT", "1"),
-            ("RAILS_SERVE_STATIC_FILES", "1"),
-        ],
-        key: Some("SECRET_KEY_BASE"),
-        variables: &["DATABASE_URL"],
-        ..PLAIN
-    },
-    Framework {
-        mark: ("config/database.yml", ""),
-        migration: Some("bundle exec rails db:prepare"),
-        ..PLAIN
-    },
-    Framework { mark: ("config/storage.yml", "Disk"), data: Some("storage"), ..PLAIN },
-    Framework { mark: ("config.ru", ""), env: &[("RACK_ENV", "production")], ..PLAIN },
-    Framework {
-        mark: ("manage.py", "django"),
-        migration: Some("python manage.py migrate --noinput"),
-        ..PLAIN
-    },
-    Framework { mark: ("alembic.ini", ""), migration: Some("alembic upgrade head"), ..PLAIN },
-    Framework { mark: ("package.json", ""), env: &[("NODE_ENV", "production")], ..PLAIN },
-    Framework { mark: ("go.mod", "gin-gonic/gin"), env: &[("GIN_MODE", "release")], ..PLAIN },
-    Framework {
-        mark: ("mix.exs", ":phoenix"),
-        env: &[("PHX_SERVER", "true")],
-        key: Some("SECRET_KEY_BASE"),
-        ..PLAIN
-    },
-    Framework {
-        mark: ("artisan", ""),
-        env: &[("APP_ENV", "production"), ("APP_DEBUG", "false"), ("LOG_CHANNEL", "stderr")],
-        key: Some("APP_KEY"),
-        data: Some("storage"),
-        migration: Some("php artisan migrate --force"),
-        ..PLAIN
-    },
-    Framework {
-        mark: ("symfony.lock", ""),
-        env: &[("APP_ENV", "prod")],
-        key: Some("APP_SECRET"),
-        ..PLAIN
-    },
-    Framework { mark: ("pom.xml", "spring-boot"), variables: SPRING, ..PLAIN },
-    Framework { mark: ("build.gradle", "spring-boot"), variables: SPRING, ..PLAIN },
+const CONVENTIONS: &[(Sign, Convention)] = &[
+    (RAILS, Set("RAILS_ENV=production RAILS_LOG_TO_STDOUT=1 RAILS_SERVE_STATIC_FILES=1")),
+    (RAILS, Key("SECRET_KEY_BASE")),
+    (File("config/storage.yml"), Data("storage")),
+    (File("config/database.yml"), Settings("config/database.yml")),
+    (File("config/database.yml"), Migration("bundle exec rails db:prepare")),
+    (File("config.ru"), Set("RACK_ENV=production")),
+    (Package("sidekiq bullmq rq"), Needs(Engine::Redis)),
+    (Package("sidekiq"), Worker("bundle exec sidekiq")),
+    (Language(PYTHON), Trust(TRUST_OF_PYTHON)),
+    (Package("gunicorn uvicorn"), Trust(TRUST_OF_PYTHON)),
+    (File("manage.py"), Migration("python manage.py migrate --noinput")),
+    (Package("flask"), Key("SECRET_KEY")),
+    (Package("flask"), Settings("config.py app/config.py")),
+    (File("scripts/prestart.sh"), Migration("bash scripts/prestart.sh")),
+    (File("migrations/alembic.ini"), Migration("flask db upgrade")),
+    (File("alembic.ini"), Migration("alembic upgrade head")),
+    (Language("package.json"), Set("NODE_ENV=production")),
+    (File("prisma/schema.prisma"), Settings("prisma/schema.prisma")),
+    (Package("next-auth"), Trust("AUTH_TRUST_HOST=true")),
+    (Package("mongoose mongodb pymongo mongoengine mongoid mongo-driver"), Unsupported("MongoDB")),
+    (Package("gin-gonic"), Set("GIN_MODE=release")),
+    (Package("phoenix"), Set("PHX_SERVER=true")),
+    (Package("phoenix"), Settings("config/runtime.exs config/releases.exs")),
+    (LARAVEL, Set("APP_ENV=production APP_DEBUG=false LOG_CHANNEL=stderr")),
+    (LARAVEL, Key("APP_KEY")),
+    (LARAVEL, Data("storage/app")),
+    (LARAVEL, Reads("DB_CONNECTION DB_HOST DB_PORT DB_DATABASE DB_USERNAME DB_PASSWORD")),
+    (LARAVEL, Migration("php artisan migrate --force")),
+    (File("symfony.lock"), Set("APP_ENV=prod")),
+    (File("symfony.lock"), Key("APP_SECRET")),
+    (File("symfony.lock"), Trust("SYMFONY_TRUSTED_PROXIES=REMOTE_ADDR")),
+    (SPRING, Reads("SPRING_DATASOURCE_URL SPRING_DATASOURCE_USERNAME SPRING_DATASOURCE_PASSWORD")),
+    (SPRING, Trust("SERVER_FORWARD_HEADERS_STRATEGY=native")),
+    (Package("aspnet"), Trust("ASPNETCORE_FORWARDEDHEADERS_ENABLED=true")),
 ];
-const SPRING: &[&str] =
-    &["SPRING_DATASOURCE_URL", "SPRING_DATASOURCE_USERNAME", "SPRING_DATASOURCE_PASSWORD"];
 
-fn found<'a>(folder: &'a Folder<'_>) -> impl Iterator<Item = &'static Framework> + 'a {
-    FRAMEWORKS.iter().filter(|Framework { mark: (file, text), .. }| {
-        folder.has(file) && folder.mentions(file, &[text])
-    })
+/// The base images and programs of a Dockerfile that count as dependencies.
+const PROGRAMS: &str = "aspnet gunicorn uvicorn";
+const POSTGRES_DRIVERS: &str = "pg pgx pq postgres postgresql postgrex psycopg psycopg2 asyncpg";
+const MYSQL_DRIVERS: &str = "mysql mysql2 mysqlclient pymysql mariadb myxql trilogy";
+const SQLITE_DRIVERS: &str =
+    "sqlite sqlite3 rusqlite aiosqlite better-sqlite3 go-sqlite3 ecto_sqlite3";
+
+/// The names in the project's manifests, each with its file.
+pub(crate) struct Dependencies(Vec<(String, String)>);
+
+impl Dependencies {
+    pub(crate) fn read(folder: &Folder) -> Self {
+        // tidy: reads a project's manifests
+        let others =
+            [languages::MANIFESTS, languages::UNSUPPORTED, "prisma/schema.prisma"].join(" ");
+        let others = others.split(' ').map(str::to_owned);
+        let mut all = Vec::new();
+        for file in python::requirements(folder).into_iter().chain(others) {
+            let mut text = folder.statements(&file).to_lowercase();
+            if let Ok(manifest) = text.parse::<Value>() {
+                let names = entries(&manifest["dependencies"]).chain(entries(&manifest["require"]));
+                text = names.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ");
+            }
+            let lines =
+                text.lines().filter(|line| !has_word(line, "indirect description keywords"));
+            let names = lines
+                .flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)));
+            all.extend(
+                names.filter(|name| !name.is_empty()).map(|name| (name.to_owned(), file.clone())),
+            );
+        }
+        Self(all)
+    }
+
+    /// The file that has one of `names`.
+    pub(crate) fn find(&self, names: &str) -> Option<&str> {
+        let is_match = |found: &str, name| {
+            found.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+        };
+        let found =
+            self.0.iter().find(|(found, _)| names.split(' ').any(|name| is_match(found, name)));
+        found.map(|(_, file)| file.as_str())
+    }
 }
 
-/// The usual migration, and the file that suggests it.
-pub fn migration(folder: &Folder<'_>) -> Option<(&'static str, &'static str)> {
-    found(folder).find_map(|framework| Some((framework.mark.0, framework.migration?)))
+/// Adds the guesses. Returns the usual migration and the file that suggests it, unless the `scripts` that
+/// start the project have one.
+pub fn read(
+    folder: &Folder,
+    image: Option<&Dockerfile>,
+    scripts: &str,
+    facts: &mut Facts,
+) -> Option<(String, &'static str)> {
+    env_files::read(folder, facts);
+    let mut dependencies = Dependencies::read(folder);
+    if let Some(file) = image {
+        let programs = format!("{} {scripts}", file.stage().base);
+        dependencies.0.extend(
+            meaning::words(&programs)
+                .filter(|word| is_one_of(word, PROGRAMS))
+                .map(|word| (word.to_owned(), file.path.clone())),
+        );
+    }
+
+    let mut migration = None;
+    for (sign, convention) in CONVENTIONS {
+        let file = match *sign {
+            File(path) => folder.has(path).then_some(path),
+            Language(names) => languages::manifest(folder).filter(|file| is_one_of(file, names)),
+            Package(names) => dependencies.find(names),
+        };
+        let Some(file) = file else { continue };
+        match *convention {
+            Set(variables) => set(file, variables, facts),
+            Trust(variables) => trust(file, variables, facts),
+            Key(name) => facts.add_secret(name, Secret::Random),
+            Data(path) => facts.add_data(Guessed(file), path),
+            Migration(line) => migration = migration.or(Some((file.to_owned(), line))),
+            Reads(names) => facts.variables.extend(names.split(' ').map(str::to_owned)),
+            Settings(paths) => paths.split(' ').for_each(|path| read_settings(folder, path, facts)),
+            Worker(line) if !facts.is_stack && facts.commands.iter().all(|(name, _)| [WEB, RELEASE].contains(&name.as_str())) && !folder.has("Procfile") => facts.add_command(Guessed(file), "worker", line),
+
+Needs(engine) => facts.need(Guessed(file), engine),
+            Worker(_) => {}
+Unsupported(_) if facts.is_stack => {}
+            Unsupported(server) => facts.warn(file, format!("it needs {server}, which `init` cannot add; put the address of one in {}, or add a group for it", facts.secrets_file)),
+        }
+    }
+
+    rails(folder, facts);
+    databases(&dependencies, facts);
+    django::read(folder, scripts, facts);
+
+    if migrates(scripts) || facts.command(RELEASE).is_some() {
+        return None;
+    }
+    let is_copied =
+        |file: &str| image.is_none_or(|image| image.copies(&Path::new(&folder.within).join(file)));
+    let migration = migration.filter(|(file, _)| is_copied(file));
+    if migration.is_none() && facts.databases.iter().any(|engine| engine.is_sql()) {
+        let how = "no migration is known, so the program must create its own tables, or else needs a `release` job";
+        facts.guess(RELEASE, check::MIGRATION, how);
+    }
+    migration
+}
+
+fn set(file: &str, variables: &str, facts: &mut Facts) {
+    for (name, value) in variables.split(' ').filter_map(|pair| pair.split_once('=')) {
+        facts.set_env(Guessed(file), name, value);
+    }
+}
+
+/// Only the gateway can reach a container. A process gets its requests from 127.0.0.1.
+pub fn trust(file: &str, variables: &str, facts: &mut Facts) {
+    if facts.is_image && !facts.has_public_port && !facts.domains.is_empty() {
+        set(file, variables, facts);
+    }
 }
 
 /// True if `scripts` seem to migrate the database.
@@ -95,263 +217,70 @@ pub fn migrates(scripts: &str) -> bool {
     has_word(scripts, "migrate migration migrations prepare alembic prestart upgrade")
 }
 
-pub fn read(folder: &Folder<'_>, facts: &mut Facts) {
-    for framework in found(folder) {
-        let source = framework.mark.0;
-        for (name, value) in framework.env {
-            facts.set_env(source, name, value);
-        }
-        if let Some(name) = framework.key {
+/// Reads the variables that a framework's settings name, as in `env("NAME")` or `${NAME}`.
+pub(crate) fn read_settings(folder: &Folder, file: &str, facts: &mut Facts) {
+    let text = folder.statements(file);
+    let names = text.split(['"', '\'', '{', '}']).filter(|name| !name.contains(char::is_lowercase));
+    for name in names.filter(|name| meaning::is_usable(name) && name.contains(['_', 'P'])) {
+        facts.variables.insert(name.to_owned());
+        if meaning::is_signing_key(name) {
             facts.add_secret(name, Secret::Random);
-        }
-        facts.add_data(source, framework.data.unwrap_or_default());
-        facts.variables.extend(framework.variables.iter().map(|name| (*name).to_owned()));
-    }
-    for name in facts.variables.clone() {
-        if meaning::is_signing_key(&name) && name != "SECRET" {
-            facts.add_secret(&name, Secret::Random);
-        } else if meaning::is_secret(&name, "")
-            && has_word(&name, "admin api client private smtp")
-            && !meaning::is_random(&name)
+        } else if (name == "PHX_HOST" || meaning::ends_in(name, "hosts origins"))
+            && let Some(value) = meaning::for_production(name, "", &facts.domains)
         {
-            facts.add_secret(&name, Secret::Optional);
-        } else if is_one_of(&name, "RUN_MIGRATIONS AUTO_MIGRATE") {
-            facts.set_env("the code", &name, "true");
-        } else if (is_one_of(&name, "PHX_HOST NEXTAUTH_URL")
-            || meaning::ends_in(&name, "hosts origins"))
-            && let Some(value) = meaning::for_production(&name, "", &facts.domains)
-        {
-            facts.set_env("the code", &name, &value);
+            facts.set_env(Guessed(file), name, &value);
         }
-    }
-    rails(folder, facts);
-    django(folder, facts);
-    databases(folder, facts);
-    keys_in_settings(folder, facts);
-    if folder.has("artisan")
-        && facts.databases.iter().all(|engine| *engine == Engine::Redis)
-        && facts.existing_data.is_none()
-    {
-        env_files::read_sample("artisan", "DB_DATABASE", "database.sqlite", facts);
     }
 }
 
-fn rails(folder: &Folder<'_>, facts: &mut Facts) {
+fn rails(folder: &Folder, facts: &mut Facts) {
+    // tidy: reads the settings of Rails
     const DATABASES: &str = "config/database.yml";
-    if let Some(key) = folder.first(MASTER_KEYS) {
+    if let Some(key) = folder.first("config/credentials/production.key config/master.key") {
         // The credentials have their own.
         facts.secrets.remove("SECRET_KEY_BASE");
-        facts.add_secret("RAILS_MASTER_KEY", Secret::File(key));
-        facts.took(key, "RAILS_MASTER_KEY");
+        let path = format!("{}/{key}", folder.within).trim_start_matches("./").to_owned();
+        facts.add_secret("RAILS_MASTER_KEY", Secret::File(path));
     } else if folder.has("config/credentials.yml.enc") {
         facts.add_secret("RAILS_MASTER_KEY", Secret::Optional);
     }
-    if !folder.has(DATABASES)
-        && let Some(sample) = env_files::example_of(folder, DATABASES)
+    if let Some(sample) =
+        env_files::example_of(folder, DATABASES).filter(|_| !folder.has(DATABASES))
     {
-        facts.warn(&sample, format!("Rails needs {DATABASES}; copy it there, add `!{DATABASES}` to .levelheadignore, delete the cluster file, and run `init` again"));
+        facts.warn(sample, format!("Rails needs {DATABASES}; copy it there, add `!{DATABASES}` to .levelheadignore, delete the cluster file, and run `init` again"));
     }
-    let text = folder.statements(DATABASES);
-    let production = text.split_once("production:").map_or("", |(_, rest)| rest);
-    let production: Vec<_> =
-        production.lines().take_while(|line| !line.starts_with(char::is_alphabetic)).collect();
-    let adapter = production
-        .iter()
-        .copied()
-        .chain(text.lines())
-        .find_map(|line| line.trim().strip_prefix("adapter:"));
-    let files: Vec<_> = production
-        .iter()
-        .flat_map(|line| line.split([' ', '"', '\'']))
-        .filter(|word| env_files::is_database_file(word))
-        .collect();
-    if let Some((adapter, engine)) =
-        adapter.and_then(|name| Some((name.trim(), Engine::named(name)?)))
-        && files.is_empty()
-    {
-        facts.need(DATABASES, engine);
-        if adapter.chars().all(char::is_alphanumeric) {
-            facts.schemes.insert("DATABASE_URL".to_owned(), adapter.to_owned());
-        }
-    }
-    for file in files {
-        facts.provided.push(Engine::Postgres);
-        facts.add_data(DATABASES, if file.starts_with("storage/") { "storage" } else { file });
-    }
-}
 
-fn django(folder: &Folder<'_>, facts: &mut Facts) {
-    // tidy: reads a project's settings
-    if !folder.has("manage.py") {
-        return;
-    }
-    let is_settings = |path: &str| {
-        has_word(path, "settings")
-            && meaning::ends_in(path, "py")
-            && !has_word(path, meaning::DEVELOPMENT)
-    };
-    let all: Vec<_> = folder.code().iter().filter(|(path, _)| is_settings(path)).collect();
-    let production = all.iter().find(|(path, _)| has_word(path, meaning::PRODUCTION));
-    if let Some((path, _)) = production {
-        facts.set_env(
-            path,
-            "DJANGO_SETTINGS_MODULE",
-            &path.trim_end_matches(".py").replace('/', "."),
+    let text = format!("\n{}", folder.statements(DATABASES));
+    let production = text.split_once("\nproduction:").map_or("", |(_, rest)| rest);
+    let production = production.lines().take_while(|line| !line.starts_with(char::is_alphabetic));
+    let words = production.clone().flat_map(|line| line.split([' ', '"', '\'']));
+    for file in words.filter(|word| env_files::is_database_file(word)) {
+        facts.provided.push(Engine::Postgres);
+        facts.add_data(
+            Guessed(DATABASES),
+            if file.starts_with("storage/") { "storage" } else { file },
         );
-    } else if !["manage.py", "Dockerfile"]
-        .iter()
-        .any(|file| folder.mentions(file, &["DJANGO_SETTINGS_MODULE"]))
-        && !facts.variables.contains("DJANGO_SETTINGS_MODULE")
-        && let Some((path, _)) = all.iter().find(|(_, text)| text.contains("INSTALLED_APPS ="))
-    {
-        // Django cannot start unless something names its settings.
-        let module = path.trim_end_matches(".py").trim_end_matches("/__init__");
-        facts.set_env(path, "DJANGO_SETTINGS_MODULE", &module.replace('/', "."));
     }
-    let reads_hosts = facts.variables.iter().any(|name| has_word(name, "hosts"));
-    let mut hosts = all.iter().flat_map(|(path, text)| {
-        text.lines()
-            .filter(|line| line.trim_start().starts_with("ALLOWED_HOSTS"))
-            .map(move |line| (path, line))
-    });
-    if let (Some((path, line)), Some(domain)) = (hosts.next_back(), facts.domains.first())
-        && !(reads_hosts || line.contains('*') || line.contains(domain))
-    {
-        facts.warn(path, format!("no variable is known to set `ALLOWED_HOSTS`; unless it has {domain}, Django answers with 400"));
-    }
-    for (path, text) in &all {
-        for line in text.lines() {
-            let last_text = line.rsplit(['"', '\'']).nth(1).unwrap_or_default();
-            if line.starts_with("MEDIA_ROOT")
-                || (env_files::is_database_file(last_text)
-                    && !has_word(last_text, "backends django"))
-            {
-                facts.add_data(path, last_text.rsplit(":///").next().unwrap_or_default());
-            } else if line.trim_end() == "DEBUG = True" && production.is_none() {
-                facts.warn(path, "`DEBUG = True` shows visitors your settings, and no variable turns it off; change it before you deploy");
-            } else if line.starts_with("DEBUG")
-                && let Some(name) =
-                    line.split(['"', '\'']).nth(1).filter(|name| meaning::ends_in(name, "debug"))
-            {
-                // Python takes any text for true, unless the line parses it.
-                let is_parsed =
-                    line.contains("int(") || line.contains("env.bool") || line.contains("cast=");
-                facts.set_env(
-                    path,
-                    name,
-                    if is_parsed {
-                        "0"
-                    } else if line.contains("!=") {
-                        "False"
-                    } else {
-                        ""
-                    },
-                );
-            }
-        }
+    let adapter =
+        production.chain(text.lines()).find_map(|line| line.trim().strip_prefix("adapter: "));
+    if let Some((adapter, engine)) = adapter.and_then(|name| Some((name, Engine::named(name)?))) {
+        facts.need(Guessed(DATABASES), engine);
+        facts.schemes.extend(
+            meaning::is_usable(adapter).then(|| ("DATABASE_URL".to_owned(), adapter.to_owned())),
+        );
     }
 }
 
 /// Adds a database if the dependencies have a driver for only that one.
-fn databases(folder: &Folder<'_>, facts: &mut Facts) {
-    // tidy: reads a project's manifests
-    let schema = folder.named("schema.prisma").next();
-    for file in schema.into_iter().chain(MANIFESTS.split(' ')) {
-        let text = folder.statements(file);
-        let lines = text.lines().filter(|line| {
-            !line.ends_with("// indirect") && !has_word(line, "description keywords")
-        });
-        let text = lines.collect::<Vec<_>>().join("\n");
-        let postgres =
-            has_word(&text, "pg pgx pq postgres postgresql postgrex psycopg psycopg2 asyncpg");
-        let mysql = has_word(&text, "mysql mysql2 mysqlclient pymysql mariadb myxql trilogy");
-        let has_file = facts.data.iter().any(|path| env_files::is_database_file(path));
-        if postgres != mysql
-            && (!has_file || facts.variables.contains("DATABASE_URL"))
-            && !has_word(&text, "sqlite sqlite3 rusqlite aiosqlite")
-            && facts
-                .variables
-                .iter()
-                .any(|name| has_word(name, "database db postgres mysql datasource pghost"))
-        {
-            facts.need(file, if postgres { Engine::Postgres } else { Engine::Mariadb });
-        }
-        if has_word(&text, "sidekiq bullmq rq") {
-            facts.need(file, Engine::Redis);
-            facts.variables.extend(has_word(&text, "rq").then(|| "RQ_REDIS_URL".to_owned()));
-        }
-        if has_word(&text, "sidekiq") && !folder.has("Procfile") && facts.commands.is_empty() {
-            facts.add_command(file, "worker", "bundle exec sidekiq");
-        }
-    }
-    for engine in facts.databases.clone() {
-        let profiles = folder
-            .below("src/main/resources")
-            .filter_map(|path| path.split_once("/application-")?.1.split('.').next());
-        for profile in profiles.filter(|name| Engine::named(name) == Some(engine)) {
-            facts.set_env("src/main/resources", "SPRING_PROFILES_ACTIVE", profile);
-        }
-    }
-}
-
-/// Names the keys that are committed in settings, where no variable is known to replace them.
-fn keys_in_settings(folder: &Folder<'_>, facts: &mut Facts) {
-    // tidy: reads the project's settings files
-    let is_settings = |path: &str| {
-        has_word(path, "config configuration settings")
-            && !has_word(path, "locales deploy")
-            && !has_word(path, meaning::DEVELOPMENT)
-    };
-    for (path, text) in folder.code().iter().filter(|(path, _)| is_settings(path)) {
-        let mut is_for_development = false;
-        for line in text.lines() {
-            // Flask has a class of settings for each mode.
-            if line.starts_with(char::is_alphabetic) {
-                is_for_development =
-                    line.starts_with("class Test") || line.starts_with("class Dev");
-            }
-            let line = line.replace(": str =", " =").replace(": SecretStr =", " =");
-            let Some((name, value)) = line.split_once([':', '=']) else { continue };
-            let name = name.trim();
-            let is_literal = value.trim_start().starts_with(['"', '\''])
-                && value.len() > 12
-                && !has_word(value, "env kernel");
-            if is_literal
-                && !is_for_development
-                && meaning::is_usable(name)
-                && meaning::is_random(&name.to_uppercase())
-                && !facts.secrets.contains_key(&name.to_uppercase())
-            {
-                facts.warn(path, format!("`{name}` is public, and no variable is known to replace it; change it before you deploy, and check the mode there"));
-            }
-        }
-    }
-}
-
-/// Adds the folders and databases that the application writes into its own folder.
-pub fn read_ignored_data(folder: &Folder<'_>, facts: &mut Facts) {
-    for line in folder.statements(".gitignore").lines() {
-        let path = line.trim().trim_end_matches('*').trim_matches('/');
-        let name = path.rsplit('/').next().unwrap_or(path);
-        let has_code = folder.below(path).any(|file| {
-            !file.contains("/.")
-                && !is_one_of(file.rsplit('/').next().unwrap_or(file), PLACEHOLDERS)
-        });
-        // A list from a template names much that the project never writes.
-        let is_used = || {
-            folder.code().iter().any(|(_, text)| {
-                ['"', '\'', '/'].iter().any(|start| text.contains(&format!("{start}{name}")))
-            })
-        };
-        if (is_one_of(name, DATA_NAMES) || env_files::is_database_file(name))
-            && !has_code
-            // Such a path is a link to the data.
-            && !facts.data.iter().any(|known| path.strip_prefix("public/") == Some(known))
-            && !path.starts_with('!')
-            && !has_word(path, "tmp test")
-            && is_used()
-        {
-            facts.add_data(".gitignore", path);
-        }
+fn databases(dependencies: &Dependencies, facts: &mut Facts) {
+    let drivers =
+        [POSTGRES_DRIVERS, MYSQL_DRIVERS, SQLITE_DRIVERS].map(|names| dependencies.find(names));
+    match drivers {
+        _ if facts.has(Engine::Postgres) => {}
+        [Some(file), None, None] => facts.need(Guessed(file), Engine::Postgres),
+        [None, Some(file), None] => facts.need(Guessed(file), Engine::Mariadb),
+        [.., Some(file)] if facts.data.is_empty() => facts.warn(file, "it can use SQLite, but no file says where its database is; put that path in `boot.volumes`, or add a server with `levelhead init --with postgres`"),
+        [Some(file), Some(_), None] => facts.warn(file, "it has drivers for several databases, so none was added; choose one with `levelhead init --with postgres` or `mariadb`"),
+        _ => {}
     }
 }

@@ -1,256 +1,208 @@
-//! Finds out how a project without a Dockerfile is built and started.
+//! Finds out how a project without a Dockerfile is installed, built and started.
+
+use std::collections::BTreeSet;
 
 use shell_words::quote;
 
-use super::{
-    Choices, Facts, Folder, WEB,
-    installers::Installers,
-    meaning::{self, ends_in, has_word},
+use crate::{
+    Basis::Guessed,
+    Facts, Folder, WEB, check,
+    frameworks::Dependencies,
+    meaning::{self, ends_in},
     node::Package,
     platforms::{document, text},
     python,
 };
 
-/// The manifests of the languages that run from their source.
-pub const MANIFESTS: &str = "Gemfile go.mod Cargo.toml pyproject.toml requirements.txt Pipfile setup.py manage.py package.json hugo.toml hugo.yaml";
+/// The manifests of the languages that run from their source. Node is last, as it often only builds assets.
+pub const MANIFESTS: &str = "Gemfile go.mod Cargo.toml pyproject.toml requirements.txt Pipfile setup.py manage.py hugo.toml hugo.yaml package.json";
+/// Those of the languages that need a Dockerfile.
+pub const UNSUPPORTED: &str = "composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php";
 pub const PAGES: &str =
     "public/index.html site/index.html www/index.html dist/index.html index.html docs/index.html";
+/// The input of a project that installs its own code too.
+pub const EVERYTHING: &str = ".";
 
-/// The manifest of a language that needs a builder.
-pub fn other_manifest<'a>(folder: &'a Folder<'_>) -> Option<&'a str> {
-    let named = folder.first("composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php");
-    named.or_else(|| {
-        folder.own_files().find(|path| !path.contains('/') && ends_in(path, "csproj sln"))
-    })
+/// The packages of Debian that a dependency needs for its build.
+const LIBRARIES: [(&str, &str); 4] = [
+    ("pg psycopg2", "build-essential libpq-dev"),
+    ("mysql2 mysqlclient", "build-essential default-libmysqlclient-dev pkg-config"),
+    ("sqlite3 go-sqlite3", "build-essential libsqlite3-dev"),
+    ("git github", "git"),
+];
+
+/// The values of `packages`, `boot.install` and `boot.setup`.
+#[derive(Default)]
+pub struct Installers {
+    pub packages: BTreeSet<&'static str>,
+    pub commands: Vec<String>,
+    pub inputs: BTreeSet<String>,
+    pub creates: BTreeSet<&'static str>,
+    pub setup: Vec<String>,
+    /// For a static site, the arguments of `serve-files`.
+    pub served: Option<String>,
+}
+
+impl Installers {
+    /// Adds an installer with those of the space-separated `files` that are shipped.
+    pub(crate) fn add(
+        &mut self,
+        folder: &Folder,
+        command: &str,
+        creates: &'static str,
+        files: &str,
+    ) {
+        self.commands.push(command.to_owned());
+        self.creates.insert(creates);
+        let shipped = files.split_whitespace().filter(|file| folder.below(file).next().is_some());
+        self.inputs.extend(shipped.map(str::to_owned));
+    }
+
+    /// Gets a package manager that Debian lacks into `.tools/bin`, unless the command `check` finds it on the server.
+    pub(crate) fn add_tool(&mut self, check: &str, install: &str) {
+        if self.creates.insert(".tools") {
+            self.commands.push("mkdir -p .tools/bin && PATH=$PWD/.tools/bin:$PATH".to_owned());
+        }
+        self.commands.push(format!("{check} || ({install})"));
+    }
+
+    pub(crate) fn add_packages(&mut self, names: &'static str) {
+        self.packages.extend(names.split(' ').chain(["ca-certificates"]));
+    }
+}
+
+/// The manifest of the project's main language.
+pub fn manifest(folder: &Folder) -> Option<&str> {
+    unsupported(folder).or(folder.first(MANIFESTS))
+}
+
+/// The manifest of a language that needs a Dockerfile.
+pub fn unsupported(folder: &Folder) -> Option<&str> {
+    let is_dotnet = |path: &&str| !path.contains('/') && ends_in(path, "csproj sln");
+    folder.first(UNSUPPORTED).or_else(|| folder.own_files().find(is_dotnet))
 }
 
 /// The command for an image that has none.
-pub fn start_script(folder: &Folder<'_>, facts: &mut Facts) -> Option<String> {
-    Some(Package::read(folder, facts)?.server()?.replace("127.0.0.1", "0.0.0.0"))
+pub fn start_script(folder: &Folder, facts: &mut Facts) -> Option<String> {
+    Some(Package::read(folder, "package.json", facts)?.server()?.replace("127.0.0.1", "0.0.0.0"))
 }
 
-pub fn read(folder: &Folder<'_>, facts: &mut Facts, choices: &Choices) -> Installers {
+pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
     let mut found = Installers::default();
-    let was_given = facts.command(WEB).is_some();
-    // Assets are built first, but another language has the server if there is one.
-    let mut package = Package::read(folder, facts);
-    if package.take_if(|package| package.is_only_for_developers(folder)).is_some() {
-        facts.took("package.json", "left out the install, which only developers need");
+    let dependencies = Dependencies::read(folder);
+    for (names, packages) in LIBRARIES {
+        if dependencies.find(names).is_some_and(|file| file != "package.json")
+            && dependencies.find("psycopg2-binary").is_none_or(|_| !names.ends_with("psycopg2"))
+        {
+            found.add_packages(packages);
+        }
     }
+
+    // Assets are built first, but another language has the server if there is one.
+    let package =
+        Package::read(folder, "package.json", facts).filter(|package| package.is_needed(folder));
     if let Some(package) = &package {
         package.install(folder, &mut found, facts);
     }
-    python::read(folder, &mut found, facts);
-    ruby(folder, &mut found, facts);
-    go(folder, &mut found, facts, choices);
-    rust(folder, &mut found, facts, choices);
-    if let Some(package) = &package {
-        package.start(folder, &mut found, facts, choices);
+    python::read(folder, &dependencies, &mut found, facts);
+    ruby(folder, &dependencies, &mut found, facts);
+    go(folder, &mut found, facts);
+    rust(folder, &mut found, facts);
+    if let Some(package) = package.filter(|_| facts.command(WEB).is_none()) {
+        package.start(folder, &mut found, facts);
     }
-    match facts.command(WEB) {
-        None if found.served.is_empty() => pages(folder, &mut found, facts),
-        Some(line) if !was_given && !has_word(line, "PORT") => fixed_port(folder, facts),
-        Some(_) | None => {}
+
+    if facts.command(WEB).is_none() && found.served.is_none() {
+        pages(folder, &mut found, facts);
     }
     found
 }
 
-fn ruby(folder: &Folder<'_>, found: &mut Installers, facts: &mut Facts) {
-    const MANIFEST: &str = "Gemfile";
-    if !folder.has(MANIFEST) {
-        return;
+fn ruby(folder: &Folder, dependencies: &Dependencies, found: &mut Installers, facts: &mut Facts) {
+    let Some(manifest) = folder.first("Gemfile") else { return };
+    let basis = Guessed(manifest);
+    let inputs = "Gemfile Gemfile.lock .ruby-version .tool-versions vendor/cache";
+    found.add(folder, "bundle install\nmkdir -p vendor/bundle", "vendor/bundle", inputs);
+    if folder.mentions(manifest, &["gemspec", "path:", ":path", "eval_", "File.", "require_rel"]) {
+        found.inputs.insert(EVERYTHING.to_owned());
     }
-    found.add(
-        folder,
-        "bundle install",
-        "vendor/bundle",
-        "Gemfile Gemfile.lock .ruby-version .tool-versions vendor/cache",
-    );
-    found.commands.push("mkdir -p vendor/bundle".to_owned());
-    if folder.mentions(
-        MANIFEST,
-        &["gemspec", "path:", ":path", "eval_gemfile", "File.", "require_relative"],
-    ) {
-        found.add_everything();
-    }
-    found.packages.extend([
-        "ruby-bundler",
-        "ruby-dev",
-        "build-essential",
-        "libyaml-dev",
-        "pkg-config",
-        "tzdata",
-    ]);
-    let gems = folder.statements(MANIFEST);
-    let libraries = [
-        ("pg", "libpq-dev"),
-        ("mysql2", "default-libmysqlclient-dev"),
-        ("sqlite3", "libsqlite3-dev"),
-        ("git github", "git"),
-    ];
-    found.packages.extend(
-        libraries.iter().filter(|(words, _)| has_word(&gems, words)).map(|(_, package)| package),
-    );
-    facts.took(MANIFEST, "the install");
-    facts.set_env(MANIFEST, "BUNDLE_PATH", "vendor/bundle");
-    facts.set_env(MANIFEST, "BUNDLE_WITHOUT", "development:test");
-    if let Some(version) = folder.text(".ruby-version").split_whitespace().next() {
-        facts.took(
-            ".ruby-version",
-            format!("asks for Ruby {version} (the server's package may differ)"),
-        );
-    }
+    found.add_packages("ruby-bundler ruby-dev build-essential libyaml-dev pkg-config tzdata");
+    facts.took(manifest, "the install");
+    facts.env.insert("BUNDLE_PATH".to_owned(), "vendor/bundle".to_owned());
+    facts.env.insert("BUNDLE_WITHOUT".to_owned(), "development:test".to_owned());
+
     if folder.has("config/application.rb") {
-        if folder.has("app/assets") {
-            found.setup.push("bundle exec rails assets:precompile".to_owned());
-        }
-        facts.add_command(
-            "config/application.rb",
-            WEB,
-            "bundle exec rails server -b 127.0.0.1 -p $PORT",
+        found.setup.extend(
+            folder.has("app/assets").then(|| "bundle exec rails assets:precompile".to_owned()),
         );
+        facts.add_command(basis, WEB, "bundle exec rails server -b 127.0.0.1 -p $PORT");
+    } else if folder.has("config.ru") && dependencies.find("puma").is_some() {
+        facts.add_command(basis, WEB, "bundle exec puma -b tcp://127.0.0.1:$PORT");
     } else if folder.has("config.ru") {
-        let server = if has_word(&gems, "puma") {
-            "puma -b tcp://127.0.0.1:$PORT"
-        } else {
-            "rackup -o 127.0.0.1 -p $PORT"
-        };
-        facts.add_command("config.ru", WEB, &format!("bundle exec {server}"));
+        facts.add_command(basis, WEB, "bundle exec rackup -o 127.0.0.1 -p $PORT");
     } else if folder.has("_config.yml") {
         found.setup.push("JEKYLL_ENV=production bundle exec jekyll build".to_owned());
-        found.served = vec!["_site".to_owned()];
+        found.served = Some("_site".to_owned());
     }
 }
 
-fn go(folder: &Folder<'_>, found: &mut Installers, facts: &mut Facts, choices: &Choices) {
-    // tidy: reads a project's code
-    const MANIFEST: &str = "go.mod";
-    let mains = folder
-        .code()
-        .iter()
-        .filter(|(path, text)| ends_in(path, "go") && text.contains("func main("));
-    let mut programs: Vec<_> = mains
-        .map(|(path, _)| path.rsplit_once('/').map_or(".", |(dir, _)| dir).to_owned())
-        .collect();
+fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
+    // tidy: reads the package clause of Go
+    let Some(manifest) = folder.first("go.mod") else { return };
+    let is_main = |path: &&str| {
+        ends_in(path, "go") && folder.statements(path).trim_start().starts_with("package main")
+    };
+    let mut programs: Vec<_> = folder.own_files().filter(is_main).map(Folder::parent).collect();
     programs.dedup();
-    if !folder.has(MANIFEST) || programs.is_empty() {
+    if programs.is_empty() {
         return;
     }
-    found.packages.extend(["golang-go", "ca-certificates"]);
-    found.packages.extend(folder.mentions(MANIFEST, &["go-sqlite3"]).then_some("build-essential"));
-    let manifest = folder.statements(MANIFEST);
-    let value =
-        |key| manifest.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default().trim();
-    facts.took(
-        MANIFEST,
-        format!("the build with Go {} (the server's package may be older)", value("go ")),
-    );
+    found.add_packages("golang-go");
+
     if facts.command(WEB).is_some() {
-        found.setup.push("go build -o bin/ ./...".to_owned());
         // On Heroku, `bin` is on the PATH.
-        let names: Vec<_> = programs
-            .iter()
-            .filter_map(|dir| dir.rsplit('/').next())
-            .chain(value("module ").split('/'))
-            .collect();
-        for (_, line) in facts
-            .commands
-            .iter_mut()
-            .filter(|(_, line)| line.split(' ').next().is_some_and(|word| names.contains(&word)))
-        {
-            line.insert_str(0, "bin/");
+        found.setup.push("go build -o bin/ ./...".to_owned());
+        for (_, line) in facts.commands.iter_mut().filter(|(_, line)| !line.contains('/')) {
+            *line = format!("PATH=bin:$PATH exec {line}");
         }
-    } else if let Some(dir) = facts.choose_web(likely_servers(programs), choices) {
-        let package = if dir == "." { dir } else { format!("./{dir}") };
-        found.setup.push(format!("go build -o bin/server {}", quote(&package)));
-        facts.add_command(MANIFEST, WEB, "bin/server");
+        return facts.guess(manifest, check::BUILD, "the build");
+    }
+    programs.sort_by_key(|dir| *dir != "." && !ends_in(dir, "web server api app"));
+    if let Some(dir) = facts.choose_web(programs.into_iter().map(str::to_owned).collect()) {
+        found.setup.push(format!("go build -o bin/server {}", quote(&format!("./{dir}"))));
+        facts.add_command(Guessed(manifest), WEB, "bin/server");
     }
 }
 
-fn rust(folder: &Folder<'_>, found: &mut Installers, facts: &mut Facts, choices: &Choices) {
-    const MANIFEST: &str = "Cargo.toml";
-    if !folder.has(MANIFEST) {
-        return;
+fn rust(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
+    let Some(file) = folder.first("Cargo.toml") else { return };
+    found.add_packages("cargo build-essential libssl-dev pkg-config");
+    found
+        .setup
+        .push("cargo build --release\nrm -rf target/release/build target/release/deps".to_owned());
+
+    let manifest = document(folder, file, facts);
+    let names = [
+        &manifest["package"]["default-run"],
+        &manifest["bin"][0]["name"],
+        &manifest["package"]["name"],
+    ];
+    if let Some(name) = facts.choices.web.clone().or(names.into_iter().find_map(text)) {
+        facts.add_command(Guessed(file), WEB, &quote(&format!("target/release/{name}")));
     }
-    let mut programs = Vec::new();
-    for path in folder.named(MANIFEST) {
-        let manifest = document(folder, path, facts);
-        let named =
-            text(&manifest["package"]["default-run"]).or_else(|| text(&manifest["bin"][0]["name"]));
-        if named.is_some() || folder.has(&path.replace(MANIFEST, "src/main.rs")) {
-            programs.extend(named.or_else(|| text(&manifest["package"]["name"])));
-        }
-    }
-    found.packages.extend(["cargo", "build-essential", "ca-certificates"]);
-    if folder.mentions("Cargo.lock", &["openssl-sys"]) {
-        found.packages.extend(["libssl-dev", "pkg-config"]);
-    }
-    found.setup.extend(
-        ["cargo build --release", "rm -rf target/release/build target/release/deps"]
-            .map(str::to_owned),
-    );
-    facts.took(MANIFEST, "the build (the server's Rust may be too old for it)");
-    if facts.command(WEB).is_none()
-        && let Some(name) = facts.choose_web(likely_servers(programs), choices)
+}
+
+fn pages(folder: &Folder, found: &mut Installers, facts: &Facts) {
+    if folder.first("hugo.toml hugo.yaml").is_some() {
+        found.add_packages("hugo");
+        let address = facts.domains.first().map(|domain| format!(" --baseURL https://{domain}/"));
+        found.setup.push(format!("hugo{}", address.unwrap_or_default()));
+        found.served = Some("public".to_owned());
+    } else if facts.commands.is_empty()
+        && manifest(folder).is_none_or(|file| meaning::is_one_of(file, "package.json"))
     {
-        facts.add_command(MANIFEST, WEB, &quote(&format!("target/release/{name}")));
-    }
-}
-
-fn likely_servers(mut programs: Vec<String>) -> Vec<String> {
-    let is_likely = |name: &String| name == "." || ends_in(name, "web server api app");
-    if programs.iter().any(is_likely) {
-        programs.retain(is_likely);
-    }
-    programs
-}
-
-fn pages(folder: &Folder<'_>, found: &mut Installers, facts: &mut Facts) {
-    if let Some(file) = folder.first("hugo.toml hugo.yaml") {
-        found.packages.insert("hugo");
-        found.setup.push(
-            facts
-                .domains
-                .first()
-                .map_or("hugo".to_owned(), |domain| format!("hugo --baseURL https://{domain}/")),
-        );
-        found.served = vec!["public".to_owned()];
-        facts.took(file, "a static site in public");
-    } else if !found.setup.is_empty() && folder.first(MANIFESTS) == Some("package.json") {
-        let ignored = folder.statements(".gitignore");
-        let dir = ["dist", "build", "out", "_site", "public"]
-            .into_iter()
-            .find(|dir| ignored.lines().any(|line| line.trim().trim_matches('/') == *dir));
-        found.served = vec![dir.unwrap_or("dist").to_owned()];
-        facts.warn("package.json", format!("it starts no server, so `{}` is served as the result of its build; check that in `boot.command`", found.served[0]));
-    } else if let Some(page) =
-        folder.first(PAGES).filter(|page| folder.below(page).next().is_some())
-        && folder.first(MANIFESTS).is_none_or(|manifest| manifest == "package.json")
-        && facts.commands.is_empty()
-    {
-        let dir = page.rsplit_once('/').map_or(".", |(dir, _)| dir);
-        found.served = vec![dir.to_owned()];
-        facts.took(page, format!("a static site: every file in `{dir}` is public, except dotfiles and what git ignores"));
-    }
-}
-
-/// Looks for the port of a program that does not read `PORT`.
-pub fn fixed_port(folder: &Folder<'_>, facts: &mut Facts) {
-    if facts.variables.contains("PORT")
-        || folder.mentions("package.json", &["\"next\"", "\"nuxt\"", "-node\"", "/node\""])
-    {
-        return;
-    }
-    for (path, text) in folder.code() {
-        let lines = text.lines().filter(|line| {
-            line.len() < 200
-                && has_word(line, "listen listenandserve bind port addr run socketaddr")
-        });
-        let ports: Vec<u16> = lines
-            .flat_map(meaning::words)
-            .flat_map(str::parse)
-            .filter(|port| (3_000..10_000).contains(port))
-            .collect();
-        facts.set_port(path, meaning::http_port(&ports));
+        let page = folder.first(PAGES).filter(|page| folder.below(page).next().is_some());
+        found.served =
+            page.filter(|_| found.setup.is_empty()).map(|page| Folder::parent(page).to_owned());
     }
 }

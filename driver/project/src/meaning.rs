@@ -64,19 +64,11 @@ pub fn is_own_password(name: &str) -> bool {
 /// The value for production, if `value` is one for development or for another site.
 pub fn for_production(name: &str, value: &str, domains: &[String]) -> Option<String> {
     if ends_in(name, "env environment") && is_one_of(value, DEVELOPMENT) {
-        return Some(
-            if value == "dev" && name != "NODE_ENV" { "prod" } else { "production" }.to_owned(),
-        );
+        let is_short = value == "dev" && name != "NODE_ENV";
+        return Some(if is_short { "prod" } else { "production" }.to_owned());
     }
     if ends_in(name, "debug") {
-        let off = [
-            ("true", "false"),
-            ("True", "False"),
-            ("TRUE", "FALSE"),
-            ("1", "0"),
-            ("on", "off"),
-            ("yes", "no"),
-        ];
+        let off = [("true", "false"), ("True", "False"), ("1", "0"), ("on", "off"), ("yes", "no")];
         return off.iter().find(|(on, _)| *on == value).map(|(_, off)| (*off).to_owned());
     }
     let is_sample = value.is_empty() || has_word(value, "localhost 127 example fly herokuapp");
@@ -84,26 +76,40 @@ pub fn for_production(name: &str, value: &str, domains: &[String]) -> Option<Str
 }
 
 /// The site's address, if the variable stands for that. It has the form of `sample`.
-fn own_address(name: &str, sample: &str, domains: &[String]) -> Option<String> {
+pub(crate) fn own_address(name: &str, sample: &str, domains: &[String]) -> Option<String> {
     let domain = domains.first()?;
-    if !words(name).rev().skip(1).all(|word| is_one_of(word, OWN_ADDRESS)) {
+    let url = Url::parse(sample);
+    if !words(name).rev().skip(1).all(|word| is_one_of(word, OWN_ADDRESS))
+        || url.is_some_and(|url| !is_one_of(url.scheme, "http https"))
+    {
         return None;
     }
-    let url = Url::parse(sample);
-    if ends_in(name, "url uri origin origins") || (url.is_some() && ends_in(name, "host domain")) {
+
+    if ends_in(name, "url uri origin origins")
+        || (url.is_some() && ends_in(name, "host domain root"))
+    {
         return Some(format!("https://{domain}{}", url.map_or("", |url| url.path)));
     }
     if ends_in(name, "hosts") {
-        return Some(domains.join(if sample.contains(' ') && !sample.contains(',') {
-            " "
-        } else {
-            ","
-        }));
+        let has_spaces = sample.contains(' ') && !sample.contains(',');
+        return Some(domains.join(if has_spaces { " " } else { "," }));
     }
     // `HOST` and `APP_HOST` are often the address to listen on.
-    (ends_in(name, "domain")
-        || (ends_in(name, "host") && has_word(name, "phx public canonical application")))
-    .then(|| domain.clone())
+    let is_public = ends_in(name, "host") && has_word(name, "phx public canonical application");
+    (ends_in(name, "domain") || is_public).then(|| domain.clone())
+}
+
+/// True for a setting that names something of the project's author, such as a bucket or a mail server.
+pub fn names_outside_resource(name: &str, value: &str) -> bool {
+    let is_address = Url::parse(value).is_some() || ends_in(name, "host endpoint server");
+    let is_named = has_word(name, "bucket dsn") || (ends_in(name, "id") && value.len() > 8);
+    (is_named && !value.is_empty() && !value.starts_with('/'))
+        || (is_address && is_other_machine(host(value)))
+}
+
+/// The host of a URL. Any other text is taken for a host itself.
+pub fn host(address: &str) -> &str {
+    Url::parse(address).map_or(address, |url| url.host)
 }
 
 /// True for a command that starts a server for development.
@@ -127,11 +133,8 @@ impl<'a> Url<'a> {
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (address, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let password = login.split_once(':').map_or("", |(_, password)| password);
-        let host = if address.starts_with('[') {
-            address.split_inclusive(']').next()?
-        } else {
-            address.split(':').next()?
-        };
+        let port = address.rsplit_once(':').filter(|(_, port)| !port.ends_with(']'));
+        let host = port.map_or(address, |(host, _)| host);
         Some(Self { scheme, password, host, path })
     }
 }
@@ -145,11 +148,8 @@ pub fn is_other_machine(host: &str) -> bool {
 
 /// The first of `ports` that is likely to speak plain HTTP.
 pub fn http_port(ports: &[u16]) -> Option<u16> {
-    const OTHER: [u16; 25] = [
-        0, 21, 22, 25, 53, 443, 465, 587, 1025, 1433, 1883, 2222, 2345, 3306, 5005, 5432, 5672,
-        6379, 8443, 9092, 9229, 11211, 27017, 35729, 50051,
-    ];
-    let possible = ports.iter().copied().filter(|port| !OTHER.contains(port));
+    let is_other = |port: &u16| matches!(port, ..80 | 443 | 3306 | 5432 | 6379 | 8443 | 9229);
+    let possible = ports.iter().copied().filter(|port| !is_other(port));
     possible.min_by_key(|port| ![80, 3000, 4000, 5000, 8000, 8080].contains(port))
 }
 
@@ -158,8 +158,8 @@ pub fn leading_port(text: &str) -> Option<u16> {
     text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
-/// The name of an image without its registry, owner and tag.
-pub fn image_name(image: &str) -> &str {
+/// The name of a file without its folder, or of an image without its registry, owner and tag.
+pub fn base_name(image: &str) -> &str {
     let last = image.rsplit('/').next().unwrap_or(image);
     last.split([':', '@']).next().unwrap_or(last)
 }
@@ -167,8 +167,19 @@ pub fn image_name(image: &str) -> &str {
 /// True for the name of a variable that holds a credential, and not a setting about one.
 pub fn is_credential(name: &str) -> bool {
     let upper = name.to_ascii_uppercase();
-    ends_as_secret(name)
-        || ["PASS", "_PW", "_PWD", "_KEY_BASE", "_KEYS"]
-            .iter()
-            .any(|end| upper.ends_with(end) && !upper.ends_with("BYPASS"))
+    let is_short =
+        ["PASS", "_PW", "_PWD", "_KEY_BASE", "_KEYS"].iter().any(|end| upper.ends_with(end));
+    ends_as_secret(name) || (is_short && !upper.ends_with("BYPASS"))
+}
+
+/// The first few of `names`, for a message.
+pub fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
+    const SHOWN: usize = 8;
+    let names: Vec<_> = names.into_iter().map(|name| name.to_string()).collect();
+    match names.split_at_checked(SHOWN) {
+        Some((shown, [_, _, ..])) => {
+            format!("{} and {} more", shown.join(", "), names.len() - SHOWN)
+        }
+        Some(_) | None => names.join(", "),
+    }
 }

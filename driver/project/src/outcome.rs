@@ -39,6 +39,8 @@ pub struct Note {
 pub enum Rank {
     /// The user must do something, or the run fails or lacks data.
     Action,
+    /// No file states it, so the user should check it.
+    Guess,
     /// The run behaves differently from the input.
     Difference,
     /// Nothing is lost.

@@ -1,121 +1,118 @@
-//! Reads the files of Kamal, Fly and Heroku.
+//! Reads the files of Kamal, Fly and Heroku, and lists the keys that it does not use.
 
 use std::{path::PathBuf, rc::Rc};
 
 use serde_json::Value;
 
-use super::{
-    Engine, Facts, Folder, RELEASE, Secret, WEB, env_files,
-    meaning::{self, has_word, is_one_of},
+use crate::{
+    Basis::{Declared, Guessed},
+    Engine, Facts, Folder, RELEASE, Secret, WEB, env_files, meaning,
+    yaml::{self, Budget, Content, Node, Origin},
 };
-use crate::yaml::{self, Budget, Content, Node, Origin};
 
 pub const KAMAL: &str = "config/deploy.yml";
-pub(crate) const FLY: &str = "fly.toml";
+const FLY: &str = "fly.toml";
 const HEROKU: &str = "app.json";
 
-/// Each file as JSON, or null.
+/// The keys of each file that are read, or that only describe the project. `*` stands for any name.
+const KAMAL_KEYS: &str = "service image primary_role volumes env proxy.app_port healthcheck.port servers.*.cmd accessories.*.image builder.dockerfile builder.target builder.args";
+const FLY_KEYS: &str = "app env processes kill_signal mounts services http_service.internal_port http_service.processes deploy.release_command build.dockerfile build.build-target build.args";
+const HEROKU_KEYS: &str =
+    "name description keywords logo website repository addons env scripts.dokku.predeploy";
+/// Takes the place of a value that ERB would compute.
+const COMPUTED: &str = "ComputedByRuby";
+
+/// The files that deploy an image, each as JSON or null.
 pub struct Platforms {
     kamal: Value,
     fly: Value,
-    heroku: Value,
 }
 
 impl Platforms {
-    pub fn read(folder: &Folder<'_>, facts: &mut Facts) -> Self {
-        let [kamal, fly, heroku] = [KAMAL, FLY, HEROKU].map(|file| document(folder, file, facts));
-        Self { kamal, fly, heroku }
+    pub fn read(folder: &Folder, facts: &mut Facts) -> Self {
+        Self { kamal: document(folder, KAMAL, facts), fly: document(folder, FLY, facts) }
     }
 
-    pub fn deploys_an_image(&self) -> bool {
+    pub fn exists(&self) -> bool {
         !self.kamal.is_null() || !self.fly.is_null()
     }
 
     /// A key of Kamal's `builder` or of Fly's `[build]`.
     pub fn of_build(&self, key: &str) -> Option<String> {
         let fly = &self.fly["build"];
-        text(&self.kamal["builder"][key])
-            .or_else(|| text(&fly[key]))
-            .or_else(|| text(&fly[format!("build-{key}")]))
+        let places = [&self.kamal["builder"][key], &fly[key], &fly[format!("build-{key}")]];
+        places.into_iter().find_map(text)
     }
 
-    pub fn add_facts_of_image(&self, facts: &mut Facts) {
+    pub fn add_facts(&self, facts: &mut Facts) {
         kamal(&self.kamal, facts);
         fly(&self.fly, facts);
-        for args in [&self.kamal["builder"]["args"], &self.fly["build"]["args"]] {
-            let plain =
-                entries(args).filter_map(|(name, value)| Some((name.clone(), text(value)?)));
-            facts.build_args.extend(plain.filter(|(name, value)| !meaning::is_secret(name, value)));
-        }
-    }
-
-    pub fn add_facts_of_heroku(&self, facts: &mut Facts) {
-        for addon in items(&self.heroku["addons"])
-            .filter_map(|addon| text(addon).or_else(|| text(&addon["plan"])))
+        for (name, value) in
+            entries(&self.kamal["builder"]["args"]).chain(entries(&self.fly["build"]["args"]))
         {
-            match Engine::named(&addon) {
-                Some(engine) => facts.need(HEROKU, engine),
-                None => {
-                    facts.warn(HEROKU, format!("nothing takes the place of the add-on {addon}"));
-                }
-            }
-        }
-        for (name, entry) in entries(&self.heroku["env"]) {
-            match text(entry).or_else(|| text(&entry["value"])) {
-                _ if entry["generator"] == "secret" => facts.add_secret(name, Secret::Random),
-                Some(value) if !value.is_empty() => setting(HEROKU, name, &value, facts),
-                _ if entry["required"] == false => facts.add_secret(name, Secret::Optional),
-                _ if meaning::for_production(name, "", &facts.domains).is_some() => {
-                    setting(HEROKU, name, "", facts);
-                }
-                _ => facts.add_secret(name, Secret::Required),
-            }
-        }
-        let scripts = &self.heroku["scripts"];
-        if let Some(line) = text(&scripts["dokku"]["predeploy"]) {
-            facts.add_command(HEROKU, RELEASE, &line);
-        }
-        if !scripts["postdeploy"].is_null() {
-            facts.warn(HEROKU, "`postdeploy` is not run; if the site needs it, run it once with `run web -- COMMAND`");
+            let plain = text(value).filter(|value| !meaning::is_secret(name, value));
+            facts.build_args.extend(plain.map(|value| (name.clone(), value)));
         }
     }
 }
 
-fn kamal(file: &Value, facts: &mut Facts) {
-    facts.set_port(KAMAL, port(&file["proxy"]["app_port"]).or(port(&file["healthcheck"]["port"])));
-    for (name, accessory) in entries(&file["accessories"]) {
-        match text(&accessory["image"]).and_then(|image| Engine::named(meaning::image_name(&image)))
+pub fn heroku(folder: &Folder, facts: &mut Facts) {
+    let file = &document(folder, HEROKU, facts);
+    for addon in items(&file["addons"]).filter_map(|addon| text(addon).or(text(&addon["plan"]))) {
+        database(HEROKU, &addon, facts);
+    }
+
+    for (name, entry) in entries(&file["env"]) {
+        let value = text(entry).or(text(&entry["value"])).unwrap_or_default();
+        if entry["generator"] == "secret" {
+            facts.add_secret(name, Secret::Random);
+        } else if entry["required"] == false
+            && (value.is_empty() || meaning::is_secret(name, &value))
         {
-            Some(engine) => facts.need(KAMAL, engine),
-            None => facts.warn(
-                KAMAL,
-                format!("the accessory {name} is left out; add a group with its `shape.image`"),
-            ),
+            facts.add_secret(name, Secret::Optional);
+        } else if value.is_empty() && meaning::for_production(name, "", &facts.domains).is_none() {
+            facts.add_secret(name, Secret::Required);
+        } else {
+            setting(HEROKU, name, &value, facts);
         }
+    }
+
+    if let Some(line) = text(&file["scripts"]["dokku"]["predeploy"]) {
+        facts.add_command(Declared(HEROKU), RELEASE, &line);
+    }
+    report(HEROKU, file, HEROKU_KEYS, facts);
+}
+
+fn kamal(file: &Value, facts: &mut Facts) {
+    let basis = Declared(KAMAL);
+    facts.set_port(basis, port(&file["proxy"]["app_port"]).or(port(&file["healthcheck"]["port"])));
+    for image in
+        entries(&file["accessories"]).filter_map(|(_, accessory)| text(&accessory["image"]))
+    {
+        database(KAMAL, meaning::base_name(&image), facts);
     }
     for (role, server) in entries(&file["servers"]) {
         if let Some(line) = text(&server["cmd"]) {
             facts.add_command(
-                KAMAL,
+                basis,
                 if file["primary_role"] == **role { WEB } else { role },
                 &line,
             );
         }
-        if !server["env"].is_null() || !server["options"].is_null() {
-            facts.warn(KAMAL, format!("the `env` and `options` of the role {role} are left out"));
-        }
     }
+
     let env = &file["env"];
     settings(KAMAL, env.get("clear").unwrap_or(env), facts);
     for name in items(&env["secret"]).filter_map(text) {
         facts.add_secret(name.split(':').next().unwrap_or_default(), Secret::Required);
     }
+
     for volume in items(&file["volumes"]).filter_map(Value::as_str) {
         match volume.split(':').collect::<Vec<_>>()[..] {
             [_, path] | [_, path, "rw" | "z" | "Z"]
-                if !has_word(path, COMPUTED) && !meaning::ends_in(path, "sock") =>
+                if !meaning::ends_in(path, "sock") && !path.contains(COMPUTED) =>
             {
-                facts.add_data(KAMAL, path);
+                facts.add_data(basis, path);
             }
             _ => facts.warn(
                 KAMAL,
@@ -125,96 +122,111 @@ fn kamal(file: &Value, facts: &mut Facts) {
             ),
         }
     }
+    report(KAMAL, file, KAMAL_KEYS, facts);
 }
 
 fn fly(file: &Value, facts: &mut Facts) {
-    let is_http = |service: &&Value| {
-        items(&service["ports"]).any(|entry| matches!(port(&entry["port"]), Some(80 | 443)))
-    };
-    let service = file
-        .get("http_service")
-        .or_else(|| items(&file["services"]).min_by_key(|service| !is_http(service)))
-        .unwrap_or(&Value::Null);
-    facts.set_port(FLY, port(&service["internal_port"]));
+    let basis = Declared(FLY);
+    let is_http = |entry: &Value| matches!(port(&entry["port"]), Some(80 | 443));
+    let service =
+        items(&file["services"]).min_by_key(|service| !items(&service["ports"]).any(is_http));
+    let service =
+        service.filter(|_| file["http_service"].is_null()).unwrap_or(&file["http_service"]);
+    facts.set_port(basis, port(&service["internal_port"]));
+
     let served = service["processes"][0].as_str().unwrap_or("app");
     for (name, line) in entries(&file["processes"]) {
         if let Some(line) = text(line).filter(|line| !line.is_empty()) {
-            facts.add_command(FLY, if name == served { WEB } else { name }, &line);
+            facts.add_command(basis, if name == served { WEB } else { name }, &line);
         }
     }
     if let Some(line) = text(&file["deploy"]["release_command"]) {
-        facts.add_command(FLY, RELEASE, &line);
+        facts.add_command(basis, RELEASE, &line);
     }
+
     for path in items(&file["mounts"]).filter_map(|mount| text(&mount["destination"])) {
-        facts.add_data(FLY, &path);
+        facts.add_data(basis, &path);
     }
     facts.stop_signal = text(&file["kill_signal"]);
     settings(FLY, &file["env"], facts);
-    if !file["statics"].is_null() {
-        facts.warn(FLY, "`statics` is left out, so the application must serve those files");
-    }
-    let own: Vec<_> =
-        facts.variables.iter().filter(|name| name.starts_with("FLY_")).cloned().collect();
-    if !own.is_empty() {
-        facts.warn(FLY, format!("the code reads {}, which only Fly provides", own.join(", ")));
+    report(FLY, file, FLY_KEYS, facts);
+}
+
+/// Reads the name of an add-on, or of an accessory's image.
+fn database(file: &str, name: &str, facts: &mut Facts) {
+    match Engine::named(name) {
+        Some(engine) => facts.need(Declared(file), engine),
+        None => facts.warn(file, format!("{name} is left out; if the site needs it, add a group")),
     }
 }
 
-fn settings(source: &str, table: &Value, facts: &mut Facts) {
-    let mut all = env_files::Values::new();
-    for (name, value) in entries(table) {
+fn settings(file: &str, table: &Value, facts: &mut Facts) {
+    for (name, value) in entries(table).filter(|(_, value)| !value.is_array() && !value.is_object())
+    {
         match text(value) {
-            Some(value) => all.extend([(name.clone(), value)]),
-            None if value.is_string() => {
-                facts.warn(source, format!("{name} is computed by Ruby; set it in `boot.env`"));
-            }
-            None => {}
+            Some(value) => setting(file, name, &value, facts),
+            None => facts.warn(file, format!("{name} is computed by Ruby; set it in `boot.env`")),
         }
-    }
-    if facts.databases.is_empty() {
-        env_files::read_addresses(source, &all, facts);
-    }
-    for (name, value) in &all {
-        setting(source, name, value, facts);
     }
 }
 
-fn setting(source: &str, name: &str, value: &str, facts: &mut Facts) {
-    if !env_files::read_sample(source, name, value, facts) {
-        facts.set_env(source, name, value);
-        if has_word(value, "example") {
-            facts.warn(source, format!("{name} has a sample value; change it in `boot.env`"));
+fn setting(file: &str, name: &str, value: &str, facts: &mut Facts) {
+    if env_files::read_variable(Declared(file), name, value, facts) {
+        return;
+    }
+    let is_foreign =
+        meaning::names_outside_resource(name, value) || meaning::has_word(value, "example");
+    match meaning::own_address(name, value, &facts.domains).filter(|_| value.contains('.')) {
+        Some(own) => facts.set_env(Guessed(file), name, &own),
+        None if is_foreign => facts.warn(file, format!("{name} is left out, because it may name something of the project's author; set your own in `boot.env`")),
+        None => facts.set_env(Declared(file), name, value),
+    }
+}
+
+fn report(file: &str, document: &Value, used: &str, facts: &mut Facts) {
+    facts.read_files.push(file.to_owned());
+    let used: Vec<Vec<_>> = used.split(' ').map(|path| path.split('.').collect()).collect();
+    let keys = unused(document, &used.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    if !keys.is_empty() {
+        facts.took(file, format!("did not use the keys {}", keys.join(" ")));
+    }
+}
+
+/// The dotted keys of `table` that are on none of the paths `used`.
+fn unused(table: &Value, used: &[&[&str]]) -> Vec<String> {
+    let mut keys = Vec::new();
+    for (key, value) in entries(table) {
+        let matching = used.iter().filter(|path| path[0] == key || path[0] == "*");
+        let below: Vec<_> = matching.map(|path| &path[1..]).collect();
+        if below.is_empty() {
+            keys.push(key.clone());
+        } else if below.iter().all(|rest| !rest.is_empty()) {
+            keys.extend(unused(value, &below).iter().map(|inner| format!("{key}.{inner}")));
         }
     }
+    keys
 }
 
 /// A JSON, TOML or YAML file. One that cannot be read gets a warning, and is null.
-pub(crate) fn document(folder: &Folder<'_>, file: &str, facts: &mut Facts) -> Value {
+pub(crate) fn document(folder: &Folder, file: &str, facts: &mut Facts) -> Value {
     let content = folder.text(file);
-    if content.trim().is_empty() {
-        return Value::Null;
-    }
     let mut unreadable = |why: &dyn std::fmt::Display| {
         facts.warn(file, format!("nothing was taken from it, because it cannot be read: {why}"));
         Value::Null
     };
-    let ending = file.rsplit('.').next().unwrap_or_default();
-    if is_one_of(ending, "json") {
-        serde_json::from_str(&content).unwrap_or_else(|error| unreadable(&error))
-    } else if is_one_of(ending, "toml") {
-        toml::from_str(&content).unwrap_or_else(|error| unreadable(&error.message()))
-    } else {
-        let origin =
-            Rc::new(Origin { path: file.into(), base: PathBuf::new(), env_files: Vec::new() });
-        match yaml::parse(&without_ruby(&content), &origin, &mut Budget::default()) {
-            Ok(documents) => documents.first().map(json).unwrap_or_default(),
-            Err(error) => unreadable(&error),
+    match file.rsplit('.').next().unwrap_or_default() {
+        _ if content.trim().is_empty() => Value::Null,
+        "json" => serde_json::from_str(&content).unwrap_or_else(|error| unreadable(&error)),
+        "toml" => toml::from_str(&content).unwrap_or_else(|error| unreadable(&error.message())),
+        _ => {
+            let origin = Origin { path: file.into(), base: PathBuf::new(), env_files: Vec::new() };
+            match yaml::parse(&without_ruby(&content), &Rc::new(origin), &mut Budget::default()) {
+                Ok(documents) => documents.first().map(json).unwrap_or_default(),
+                Err(error) => unreadable(&error),
+            }
         }
     }
 }
-
-/// Takes the place of a value that ERB would compute.
-const COMPUTED: &str = "ComputedByRuby";
 
 fn without_ruby(content: &str) -> String {
     let mut parts = content.split("<%");
@@ -230,9 +242,7 @@ fn json(node: &Node) -> Value {
         Content::Null => Value::Null,
         Content::Text(text) => text.as_str().into(),
         Content::List(items) => items.iter().map(json).collect(),
-        Content::Map(entries) => {
-            entries.iter().map(|entry| (entry.key.clone(), json(entry))).collect()
-        }
+        Content::Map(all) => all.iter().map(|entry| (entry.key.clone(), json(entry))).collect(),
     }
 }
 
@@ -254,9 +264,6 @@ pub(crate) fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> 
 
 /// A single value counts as a list of one.
 fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value
-        .as_array()
-        .map_or(std::slice::from_ref(value), Vec::as_slice)
-        .iter()
-        .filter(|item| !item.is_null())
+    let all = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+    all.iter().filter(|item| !item.is_null())
 }

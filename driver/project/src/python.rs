@@ -1,198 +1,193 @@
 //! Reads the manifests of Python, and finds the application object.
 
-use std::path::{Component, Path};
+use std::path::Path;
 
+use executor_source::scan::normalized;
 use shell_words::quote;
 
-use super::{
-    Facts, Folder, RELEASE, WEB,
-    installers::Installers,
-    meaning::{ends_in, has_word},
+use crate::{
+    Basis::Guessed,
+    Facts, Folder, WEB, django,
+    frameworks::Dependencies,
+    languages::{EVERYTHING, Installers},
+    meaning::{self, ends_in, has_word},
+    runtimes::{self, Runtime},
 };
 
-pub(super) fn read(folder: &Folder<'_>, found: &mut Installers, facts: &mut Facts) {
-    let names = "uv.lock poetry.lock requirements/production.txt requirements/prod.txt requirements.txt Pipfile.lock pyproject.toml setup.py";
-    let Some(manifest) = folder.first(names) else { return };
-    if manifest == "pyproject.toml" && !folder.mentions(manifest, &["[project]", "[build-system]"])
-    {
-        return;
+const REQUIREMENTS: &str = "requirements/production.txt requirements/prod.txt requirements.txt";
+/// The most files of pip that are followed.
+const INCLUDES_MAX: usize = 32;
+
+/// The file of pip, and those that it includes.
+pub(crate) fn requirements(folder: &Folder) -> Vec<String> {
+    let mut files = Vec::from_iter(folder.first(REQUIREMENTS).map(str::to_owned));
+    for next in 0..INCLUDES_MAX {
+        let Some(file) = files.get(next).cloned() else { break };
+        for line in folder.text(&file).lines() {
+            let flags = ["--requirement", "--constraint", "-r", "-c"];
+            let Some(rest) = flags.iter().find_map(|flag| line.trim().strip_prefix(flag)) else {
+                continue;
+            };
+            let name = rest.trim_start_matches([' ', '=']).split(' ').next().unwrap_or_default();
+            let path = normalized(&Path::new(&file).with_file_name(name)).display().to_string();
+            if folder.has(&path) && !files.contains(&path) {
+                files.push(path);
+            }
+        }
     }
-    found.packages.insert("python3-venv");
-    facts.took(manifest, "the install");
-    let pip = install(folder, manifest, found, facts);
-    let inputs = found.inputs().into_iter().chain([manifest]);
-    let listed = inputs
-        .map(|file| folder.statements(file))
-        .collect::<Vec<_>>()
-        .join("\n")
-        .replace("psycopg2-binary", "");
-    if has_word(&listed, "psycopg2") {
-        found.packages.extend(["build-essential", "libpq-dev", "python3-dev"]);
-    }
-    if has_word(&listed, "mysqlclient") {
-        found.packages.extend([
-            "build-essential",
-            "default-libmysqlclient-dev",
-            "pkg-config",
-            "python3-dev",
-        ]);
-    }
+    files
+}
+
+pub(super) fn read(
+    folder: &Folder,
+    dependencies: &Dependencies,
+    found: &mut Installers,
+    facts: &mut Facts,
+) {
+    let is_package = folder.mentions("pyproject.toml", &["[project]", "[build-system]"]);
+    let manifest = folder
+        .first("uv.lock poetry.lock")
+        .or(folder.first(REQUIREMENTS))
+        .or(folder.first("Pipfile.lock Pipfile setup.py"));
+    let Some(manifest) = manifest.or(is_package.then_some("pyproject.toml")) else { return };
+    found.add_packages(if found.packages.contains("build-essential") {
+        "python3-venv python3-dev"
+    } else {
+        "python3-venv"
+    });
+    install(folder, manifest, found, facts);
+
     if facts.command(WEB).is_none()
-        && let Some((file, line)) = server(folder)
+        && let Some((file, line)) = server(folder, dependencies)
     {
         let program = line.split(' ').next().unwrap_or_default();
-        if program != "python" && !has_word(&listed, program) {
+        if program != "python" && dependencies.find(program).is_none() {
+            let pip = if manifest == "uv.lock" { "uv pip" } else { ".venv/bin/pip" };
             found.commands.push(format!("{pip} install {program}"));
         }
-        facts.add_command(file, WEB, &line);
-        if folder.has("migrations/env.py") && listed.to_lowercase().contains("flask-migrate") {
-            facts.add_command(
-                "migrations",
-                RELEASE,
-                &format!("flask --app {} db upgrade", quote(file)),
-            );
-        }
+        facts.add_command(Guessed(file), WEB, &line);
     }
-    let mut settings = folder.code().iter().filter(|(path, _)| has_word(path, "settings"));
-    if folder.has("manage.py") {
-        if settings.any(|(_, text)| text.contains("STATIC_ROOT"))
-            && !folder.mentions("Procfile", &["collectstatic"])
-            // Committed results may include built assets, which a new manifest would leave out.
-            && folder.named("staticfiles.json").next().is_none()
-        {
-            found.setup.push("python manage.py collectstatic --noinput".to_owned());
-        }
-        // tidy: reads the settings of Django
-        let mut code = folder.code().iter();
-        if let Some((path, _)) = code.find(|(_, text)| text.contains("MEDIA_ROOT =")) {
-            facts.took(path, "Django serves no uploads in production; a group with `serve-files` can publish them");
-        }
-        if !has_word(&listed, "whitenoise storages") {
-            facts.warn(manifest, "Django serves no static files in production; add WhiteNoise, or a group with `serve-files`");
-        }
+
+    let Some(manage) = folder.named("manage.py").next() else { return };
+    let settings = django::settings(folder);
+    let sets = |name| settings.iter().any(|path| folder.mentions(path, &[name]));
+    if sets("STATIC_ROOT") {
+        found.setup.push(format!("python {} collectstatic --noinput", quote(manage)));
+    }
+    if sets("MEDIA_ROOT") {
+        facts.took(
+            manage,
+            "Django serves no uploads in production; a group with `serve-files` can publish them",
+        );
+    }
+    if sets("STATIC_URL") && dependencies.find("whitenoise django-storages").is_none() {
+        facts.warn(manifest, "Django serves no static files in production; add WhiteNoise, or a group with `serve-files`");
     }
 }
 
-/// Returns the program that installs a further package.
-fn install(
-    folder: &Folder<'_>,
-    manifest: &str,
-    found: &mut Installers,
-    facts: &mut Facts,
-) -> &'static str {
+fn install(folder: &Folder, manifest: &str, found: &mut Installers, facts: &mut Facts) {
+    // tidy: reads the manifests of Python
     let (tool, command) = match manifest {
         "uv.lock" => ("uv", "uv sync --frozen --no-dev --link-mode=copy".to_owned()),
         "poetry.lock" => ("poetry", "poetry install --only main --no-root".to_owned()),
         "Pipfile.lock" => ("pipenv", "pipenv sync".to_owned()),
+        "Pipfile" => ("pipenv", "pipenv install".to_owned()),
         "pyproject.toml" | "setup.py" => ("", ".venv/bin/pip install .".to_owned()),
         _ => ("", format!(".venv/bin/pip install -r {manifest}")),
     };
-    if tool != "uv" {
-        found.commands.push("python3 -m venv .venv".to_owned());
+    facts.took(manifest, "the install");
+
+    let version = version(folder, facts);
+    let tools = [tool, if version.is_some() && tool != "uv" { "uv" } else { "" }];
+    for tool in tools.into_iter().filter(|tool| !tool.is_empty()) {
+        found.add_tool(&format!("command -v {tool}"), &format!("python3 -m venv .tools/{tool} && .tools/{tool}/bin/pip install {tool} && ln -s ../{tool}/bin/{tool} .tools/bin"));
     }
-    if tool.is_empty() {
-        found.add(folder, &command, ".venv", "");
-        if ends_in(manifest, "txt") {
-            add_requirements(folder, Path::new(manifest), found);
-        } else {
-            found.add_everything();
+    match version {
+        // `uv run` must not change an environment that releases share.
+        _ if tool == "uv" => facts.env.extend([("UV_NO_SYNC".to_owned(), "1".to_owned())]),
+        Some(version) => {
+            found.commands.push(format!("uv venv --seed --python {} .venv", quote(&version)));
         }
-        return ".venv/bin/pip";
+        None => found.commands.push("python3 -m venv .venv".to_owned()),
     }
-    found.add_tool(&format!("command -v {tool}"), &format!("python3 -m venv .tools/{tool} && .tools/{tool}/bin/pip install {tool} && ln -s ../{tool}/bin/{tool} .tools/bin"));
-    found.add(
-        folder,
-        &command,
-        ".venv",
-        &format!("{manifest} pyproject.toml Pipfile uv.toml poetry.toml .python-version"),
-    );
-    if folder.mentions(
-        manifest,
-        &["{ editable =", "{ directory =", "{ path =", "\"directory\"", "\"path\":"],
-    ) {
-        found.add_everything();
+
+    let inputs = match tool {
+        "" => requirements(folder).join(" "),
+        _ => format!("{manifest} pyproject.toml Pipfile uv.toml poetry.toml .python-version"),
+    };
+    found.add(folder, &command, ".venv", &inputs);
+
+    let is_local = |line: &str| {
+        [".", "-e .", "--editable .", "-f ", "--find-links"]
+            .iter()
+            .any(|start| line.starts_with(start))
+    };
+    if command.ends_with('.')
+        || inputs
+            .split(' ')
+            .any(|file| ends_in(file, "txt") && folder.text(file).lines().any(is_local))
+        || folder.mentions(
+            manifest,
+            &["{ editable =", "{ directory =", "{ path =", "\"directory\"", "\"path\":"],
+        )
+    {
+        found.inputs.insert(EVERYTHING.to_owned());
     }
-    if tool != "uv" {
-        return ".venv/bin/pip";
-    }
-    // `uv run` must not change an environment that releases share.
-    facts.set_env(manifest, "UV_NO_SYNC", "1");
-    "uv pip"
 }
 
-/// Adds a file of pip, and those that it includes.
-fn add_requirements(folder: &Folder<'_>, file: &Path, found: &mut Installers) {
-    if !found.add_input(&file.to_string_lossy()) {
-        return;
-    }
-    for line in folder.text(file).lines() {
-        let line = line.split('#').next().unwrap_or_default().trim();
-        let flags = ["--requirement", "--constraint", "-r", "-c"];
-        let included = flags.iter().find_map(|flag| line.strip_prefix(flag));
-        let included =
-            included.map(|path| path.trim_start_matches([' ', '=']).trim_start_matches("./"));
-        let is_below = |path: &str| {
-            Path::new(path).components().all(|part| matches!(part, Component::Normal(_)))
-        };
-        let is_remote =
-            ["http://", "https://", "ssh://"].iter().any(|scheme| line.contains(scheme));
-        let is_local = [".", "-e", "--editable", "-f", "--find-links"]
-            .iter()
-            .any(|start| line.starts_with(start));
-        match included {
-            _ if is_remote => {}
-            Some(path) if is_below(path) => {
-                add_requirements(folder, &file.with_file_name(path), found);
-            }
-            _ if is_local || line.contains('/') => found.add_everything(),
-            Some(_) | None => {}
-        }
-    }
+/// The declared version as a request to uv, which uses the server's Python if it fits, or downloads one.
+fn version(folder: &Folder, facts: &mut Facts) -> Option<String> {
+    let all = runtimes::declared(&folder.dir);
+    let declared = all.iter().find(|declared| declared.runtime == Runtime::Python)?;
+
+    // uv reads the ranges of pip, but not those of Poetry. For a pin, any release of its series will do.
+    let is_range = declared.wanted.starts_with(['>', '<', '=']) && !declared.wanted.contains('|');
+    let series = || Some(declared.example()?.split('.').take(2).collect::<Vec<_>>().join("."));
+    let request = if is_range { declared.wanted.clone() } else { series()? };
+    facts.took(
+        declared.source,
+        format!("Python {request}, which uv fetches if the server lacks it"),
+    );
+    Some(request)
 }
 
 /// The file with the application, and the command that serves it.
-fn server<'a>(folder: &'a Folder<'_>) -> Option<(&'a str, String)> {
+fn server<'a>(folder: &'a Folder, dependencies: &Dependencies) -> Option<(&'a str, String)> {
     // tidy: reads a project's code
-    let files: Vec<_> = folder.code().iter().filter(|(path, _)| ends_in(path, "py")).collect();
-    let is_asgi = !folder.has("manage.py")
-        && files.iter().any(|(_, text)| {
-            ["FastAPI(", "Starlette(", "Litestar(", "Quart("].iter().any(|call| text.contains(call))
-        });
-    let object = |line: &str| {
-        let (name, value) = line.split_once('=')?;
-        let name = name.split(':').next()?.trim_end();
-        let call = value.split_once('(')?.0;
-        let is_application =
-            ends_in(call, "app application FastAPI Starlette Litestar Quart Flask Bottle")
-                && !has_word(call, "asgi");
-        (is_application && super::meaning::is_usable(name)).then(|| name.to_owned())
+    let manage = folder.named("manage.py").next();
+    let is_asgi =
+        manage.is_none() && dependencies.find("fastapi starlette litestar quart").is_some();
+    let files = || {
+        folder.own_files().filter(|path| ends_in(path, "py") && !has_word(path, "test conftest"))
     };
     let assigned =
-        files.iter().find_map(|(path, text)| Some((path, text.lines().find_map(object)?)));
-    let factory = files.iter().find(|(_, text)| !is_asgi && text.contains("def create_app("));
-    let Some((path, object)) =
-        assigned.or(factory.map(|(path, _)| (path, "create_app()".to_owned())))
+        files().find_map(|path| Some((path, folder.text(path).lines().find_map(application)?)));
+    let factory = || files().find(|path| !is_asgi && folder.mentions(path, &["def create_app("]));
+    let Some((path, object)) = assigned.or_else(|| Some((factory()?, "create_app()".to_owned())))
     else {
-        let script = folder.first("app.py main.py server.py")?;
-        return Some((script, format!("python {script}")));
+        return folder
+            .first("app.py main.py server.py")
+            .map(|script| (script, format!("python {script}")));
     };
-    let module = path
-        .trim_start_matches("src/")
-        .trim_end_matches(".py")
-        .trim_end_matches("/__init__")
-        .replace('/', ".");
-    let target = format!("{module}:{object}");
-    let (program, options, search) = if is_asgi {
-        ("uvicorn", "--port $PORT", " --app-dir src")
+
+    let root = manage.map_or("src", Folder::parent);
+    let inner = path.strip_prefix(&format!("{root}/"));
+    let module = inner.unwrap_or(path).trim_end_matches(".py").trim_end_matches("/__init__");
+    let target = quote(&format!("{}:{object}", module.replace('/', "."))).into_owned();
+    let (line, search) = if is_asgi {
+        (format!("uvicorn {target} --port $PORT"), "--app-dir")
     } else {
-        ("gunicorn", "--bind 127.0.0.1:$PORT --threads 4", " --pythonpath src")
+        (format!("gunicorn {target} --bind 127.0.0.1:$PORT --threads 4"), "--pythonpath")
     };
-    Some((
-        path,
-        format!(
-            "{program} {} {options}{}",
-            quote(&target),
-            if path.starts_with("src/") { search } else { "" }
-        ),
-    ))
+    Some((path, if inner.is_some() { format!("{line} {search} {}", quote(root)) } else { line }))
+}
+
+/// The name in a line such as `app = Flask(__name__)`.
+fn application(line: &str) -> Option<String> {
+    let (name, value) = line.split_once('=')?;
+    let name = name.split(':').next()?.trim_end();
+    let call = value.split_once('(')?.0;
+    let is_application =
+        ends_in(call, "app application FastAPI Starlette Litestar Quart Flask Bottle");
+    (is_application && !has_word(call, "asgi") && meaning::is_usable(name)).then(|| name.to_owned())
 }

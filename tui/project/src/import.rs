@@ -116,7 +116,11 @@ pub(crate) fn start(
 }
 
 pub(crate) fn line_of(note: &Note) -> String {
-    format!("{}{note}", if note.rank == Rank::Action { "warning: " } else { "" })
+    match note.rank {
+        Rank::Action => format!("warning: {note}"),
+        Rank::Guess => format!("guess: {note}"),
+        Rank::Difference | Rank::Harmless => note.to_string(),
+    }
 }
 
 /// Prints the notes that matter, and one line for all others.

@@ -203,8 +203,8 @@ fn from_project(
     }
     ignored.iter().for_each(print::note);
     if site.is_some() {
-        // The warnings come last, beside the next step.
-        started.notes.sort_by_key(|note| note.rank == driver_project::outcome::Rank::Action);
+        // The guesses and then the warnings come last, beside the next step.
+        started.notes.sort_by_key(|note| std::cmp::Reverse(note.rank));
     }
     print_notes(&started.notes);
     if let Err(problems) = resolved {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use driver_config::parse::source::Source;
 use driver_project::{
-    outcome::{ImportError, Note, Rank, Result},
+    outcome::{Note, Rank, Result},
     yaml::Node,
 };
 
@@ -16,7 +16,7 @@ use crate::{
     Imported, document,
     document::{Table, Value},
     names,
-    site::{ProviderNeeds, Site, Target},
+    site::{Site, Target},
     variables::Variables,
 };
 
@@ -24,10 +24,10 @@ use crate::{
 pub(super) struct Front {
     pub(super) service: String,
     pub(super) port: u16,
-    /// The HTTP ports of the services to which it passes requests.
-    pub(super) behind: BTreeMap<String, u16>,
-    /// The applications that it waits for, if it is a web server.
-    pub(super) applications: Vec<String>,
+    /// The applications to which it passes requests, each with its port if that speaks HTTP.
+    pub(super) behind: BTreeMap<String, Option<u16>>,
+    /// The volumes that would hide a new image's files, each with the service that has that image.
+    pub(super) built_volumes: BTreeMap<String, String>,
 }
 
 /// Converts the first of `sources`, with the others merged over it.
@@ -38,10 +38,8 @@ pub(crate) fn convert(
     variables: &Variables,
     target: Target<'_>,
 ) -> Result<Imported> {
-    let (first, more) =
-        sources.split_first().ok_or_else(|| ImportError::general("no file to import"))?;
-    let root = load::load(first, more, directory, variables)?;
-    write(&root, directory, profiles, variables, target, None, &BTreeMap::new())
+    let root = load::load(sources, directory, variables)?;
+    write(&root, directory, profiles, variables, target, None)
 }
 
 pub(super) fn write(
@@ -51,7 +49,6 @@ pub(super) fn write(
     variables: &Variables,
     target: Target<'_>,
     front: Option<&Front>,
-    built_volumes: &BTreeMap<String, String>,
 ) -> Result<Imported> {
     let site = target.site;
     let project = Project::read(root, directory, profiles, variables, target)?;
@@ -83,9 +80,8 @@ pub(super) fn write(
         command::write(variables, service.node, &mut table)?;
         let mut services = Vec::new();
         let is_front = web == Some(&service.group);
-        let http = front.and_then(|front| {
-            if is_front { Some(front.port) } else { front.behind.get(&service.node.key).copied() }
-        });
+        let behind = front.and_then(|front| front.behind.get(&service.node.key));
+        let http = front.filter(|_| is_front).map(|front| front.port).or(behind.copied().flatten());
         match http {
             Some(port) => {
                 service.node.get("ports").into_iter().for_each(Node::accept);
@@ -102,20 +98,17 @@ pub(super) fn write(
         container::boot(variables, service.node, &mut table)?;
         container::logging(variables, service.node, &mut table)?;
         dependencies.write_policy(variables, service, &mut table)?;
-        let is_behind = front.is_some_and(|front| front.applications.contains(&service.node.key));
         match site {
-            Some(site) if is_front || (is_behind && http.is_some()) => site.guard(&mut table),
-            Some(site) if is_behind => site.judge_behind(&mut table),
-            Some(site) if http.is_some() => site.probe(&mut table),
+            Some(site) if http.is_some() => site.guard(&mut table),
+            Some(site) if behind.is_some() => site.judge_behind(&mut table),
             Some(_) | None => {}
         }
         groups.push(table);
         groups.extend(services);
     }
     groups.extend(site.zip(web).map(|(site, web)| site.service(web, None)));
-    let needs = ProviderNeeds { packages: [].into(), service_names: true };
-    let mut resources = site.map(|site| site.tables(&needs)).unwrap_or_default();
-    for mut volume in volumes.tables(built_volumes)? {
+    let mut resources = site.map(|site| site.tables(&[].into(), true)).unwrap_or_default();
+    for mut volume in volumes.tables(front.map(|front| &front.built_volumes))? {
         volume.set("host", remote.and_then(Site::first_host));
         resources.push(volume);
     }

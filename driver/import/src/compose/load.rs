@@ -22,17 +22,18 @@ const CHAIN_MAX: usize = 16;
 const ENTRIES_MAX: usize = 1_000;
 const SECTIONS: [&str; 5] = ["services", "volumes", "networks", "secrets", "configs"];
 
-/// Returns the merged tree, with `first` and then each of `more`.
-pub(super) fn load(
-    first: &Source,
-    more: &[Source],
-    directory: &Path,
-    variables: &Variables,
-) -> Result<Node> {
+/// Returns the merged tree, in which each file is over those before it.
+pub(super) fn load(sources: &[Source], directory: &Path, variables: &Variables) -> Result<Node> {
+    let (first, more) =
+        sources.split_first().ok_or_else(|| ImportError::general("no file to import"))?;
     let mut loader = Loader { directory, variables, budget: Budget::default(), parsed: Vec::new() };
-    let mut root = loader.file(first, &Scope::default(), 0)?;
+    // The paths of all files start at the folder of the first.
+    let within = first.path.parent().and_then(|parent| parent.strip_prefix(directory).ok());
+    let scope =
+        Scope { base: within.map(Path::to_owned).unwrap_or_default(), env_files: Vec::new() };
+    let mut root = loader.file(first, &scope, 0)?;
     for source in more {
-        merge(&mut root, loader.file(source, &Scope::default(), 0)?, Place::Root);
+        merge(&mut root, loader.file(source, &scope, 0)?, Place::Root);
     }
     remove_reset(&mut root);
     check_counts(&root)?;
@@ -50,7 +51,6 @@ fn check_counts(root: &Node) -> Result<()> {
 }
 
 /// Where the paths and the variables of a file come from.
-#[derive(Default)]
 struct Scope {
     base: PathBuf,
     env_files: Vec<String>,

@@ -106,7 +106,7 @@ impl<'a> Volumes<'a> {
         let all = all.collect::<Result<Vec<_>>>()?;
         let mut taken: Vec<&str> = self.names.keys().copied().collect();
         taken.extend(self.names.values().map(String::as_str));
-        let mover = Mover::new(project, builds, &all, &taken);
+        let mover = Mover::new(project, &all, &taken);
         for ((service, build), mounts) in project.services.iter().zip(builds).zip(all) {
             self.on_hosts.insert(&service.group, mover.convert(mounts, build.as_ref()));
         }
@@ -156,12 +156,12 @@ impl<'a> Volumes<'a> {
 
     /// The `[volume]` tables of the volumes in use.
     /// `built` names the service whose image fills a volume.
-    pub(super) fn tables(&self, built: &BTreeMap<String, String>) -> Result<Vec<Table>> {
+    pub(super) fn tables(&self, built: Option<&BTreeMap<String, String>>) -> Result<Vec<Table>> {
         let mut tables = Vec::new();
         for (key, writers) in &self.writers {
             let mut table = Table::new("volume", &self.name(key));
             table.set("access", (*writers > 1).then(|| Value::text("shared")));
-            let builder = built.get(key).and_then(|name| self.project.find(name));
+            let builder = built.and_then(|built| self.project.find(built.get(key)?));
             table.set("files_from", builder.map(|service| Value::text(&service.group)));
             if let Some(volume) = self.declared(key) {
                 networks::identity(self.project, volume, &self.name(key), true, &mut table)?;

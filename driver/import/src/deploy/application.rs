@@ -3,12 +3,13 @@
 use std::{collections::BTreeMap, path::Path};
 
 use driver_project::{
-    Facts, Folder, RELEASE, Secret, WEB, dockerfile,
+    Basis::Guessed,
+    Facts, Folder, RELEASE, Secret, WEB, check,
+    dockerfile::{Dockerfile, with_scripts},
     env_files::is_database_file,
-    installers::Installers,
-    meaning::{has_word, is_one_of},
+    languages::{EVERYTHING, Installers},
+    meaning::{self, base_name, has_word, is_one_of},
     outcome::{ImportError, Result},
-    secrets::Secrets,
     shell,
 };
 use driver_sections::Build;
@@ -19,50 +20,50 @@ use crate::{
     Imported, command, document,
     document::{Table, Value},
     names,
-    site::{ProviderNeeds, Site, Target},
+    site::{Site, Target},
 };
 
 const TEMPLATE: &str = "app";
-/// The volume for database files that a variable can move.
-const SQLITE: &str = "sqlite";
 const GUNICORN_OPTIONS: &str = "GUNICORN_CMD_ARGS";
 
 pub(super) enum Code {
     Source(Installers),
     Image {
-        build: Build,
-        workdir: String,
-        /// The `boot.entrypoint` of a group with a command of its own.
-        entrypoint: Option<Value>,
+        file: Dockerfile,
+        /// True if its entrypoint is the program, and would not run another command.
+        is_program: bool,
     },
 }
 
 pub(super) struct Application<'a> {
     pub(super) code: Code,
-    pub(super) folder: &'a Folder<'a>,
+    pub(super) folder: &'a Folder,
+    /// The folder with the application.
+    pub(super) part: &'a Folder,
     pub(super) site: &'a Site,
     pub(super) target: Target<'a>,
 }
 
-/// The path of each volume, by its name. Without one, nodes find it by a variable.
-type Volumes = BTreeMap<String, Option<String>>;
+type Variables = BTreeMap<String, Value>;
 
 impl Application<'_> {
-    pub(super) fn write(&self, secrets: &mut Secrets<'_>, facts: &mut Facts) -> Result<Imported> {
+    pub(super) fn write(&self, facts: &mut Facts) -> Result<Imported> {
         let site = self.site;
-        let (packages, contexts, has_own_command) = match &self.code {
-            Code::Source(found) => (found.packages.clone(), Vec::new(), !found.served.is_empty()),
-            Code::Image { build, .. } => ([].into(), vec![build.clone()], true),
+        let (packages, is_static) = match &self.code {
+            Code::Source(found) => (found.packages.clone(), found.served.is_some()),
+            Code::Image { .. } => ([].into(), false),
         };
-        if has_own_command && facts.command(WEB).is_none() {
+        if (facts.is_image || is_static) && facts.command(WEB).is_none() {
             facts.commands.insert(0, (WEB.to_owned(), String::new()));
         }
         if site.has_domains() && facts.command(WEB).is_none() {
+            let hint = "name that process `web`, or leave out --domain";
             return Err(ImportError::hinted(
                 "Procfile has no `web` process to serve the domain",
-                "name that process `web`, or leave out --domain",
+                hint,
             ));
         }
+
         // The variables of a database are written with its group.
         for engine in facts.databases.clone() {
             for name in templates::client_variables(engine, facts).keys() {
@@ -71,214 +72,134 @@ impl Application<'_> {
                 facts.sqlite.remove(name);
             }
         }
-        let mut env = BTreeMap::new();
-        let volumes = self.volumes(facts, &mut env);
-        if volumes.is_empty()
-            && facts.databases.is_empty()
-            && facts.provided.is_empty()
-            && (self.is_image() || !has_own_command)
-        {
-            facts.took(
-                WEB,
-                "no data is known; if it has any, add `boot.volumes`, or a database with --with",
-            );
+        let mut env = Variables::new();
+        let mounts = self.mounts(facts, &mut env);
+        let has_server = facts.databases.iter().any(|engine| engine.is_sql());
+        if mounts.is_empty() && !is_static && !has_server {
+            facts.guess(WEB, check::DATA, "it keeps nothing in files");
         }
-        let dotenv = if self.folder.first(".env").is_some() {
-            Value::text(".env")
-        } else {
-            Value::optional_file(".env")
-        };
-        let env_files = Value::List(vec![dotenv, Value::optional_file(secrets.file)]);
-        let mut root = self.target.root(&names::valid(&names::of_directory(self.folder.dir)));
+
+        let env_files = Value::List(vec![
+            Value::optional_file(".env"),
+            Value::optional_file(&facts.secrets_file),
+        ]);
+        let mut root = self.target.root(&names::valid(&names::of_directory(&self.folder.dir)));
         root.set("env_file", env_files.clone());
         let mut tables = vec![root];
-        tables.extend(site.tables(&ProviderNeeds {
-            packages,
-            service_names: self.is_image() && !site.has_several_hosts(),
-        }));
+        tables.extend(site.tables(&packages, facts.is_image && !site.has_several_hosts()));
+
         // Sharing also lets a new node start before the old one stops.
-        let is_shared = facts.commands.len() > 1 || self.is_rails() || seems_to_use_server(facts);
-        for name in volumes.keys() {
+        let is_shared = facts.commands.len() > 1 || self.is_rails() || has_server;
+        for name in mounts.iter().filter_map(|mount| mount.split(':').next()) {
             let mut volume = Table::new("volume", name);
             volume.set("host", site.first_host());
             volume.set("access", is_shared.then(|| Value::text("shared")));
             tables.push(volume);
         }
+
         let mut template = Table::new("template", TEMPLATE);
         site.place(&mut template);
-        self.write_code(&mut template, facts);
-        let mounts = volumes.iter().map(|(name, path)| {
-            path.as_ref().map_or(name.clone(), |path| format!("{name}:{path}"))
-        });
-        template.set_list("boot.volumes", mounts.map(Value::Text).collect());
+        let mut contexts = Vec::new();
+        match &self.code {
+            Code::Source(found) => write_source(&mut template, found, self.part, facts),
+            Code::Image { file, .. } => contexts.push(write_build(&mut template, file, facts)),
+        }
+        template.set_list("boot.volumes", mounts.iter().map(Value::text).collect());
         template.set("boot.stop_signal", facts.stop_signal.clone().map(Value::Text));
         template.set("boot.env_file", env_files);
-        self.write_variables(&mut template, env, secrets, facts);
+        self.write_variables(&mut template, env, facts);
         tables.push(template);
+
         let commands = facts.commands.clone();
-        let groups =
-            names::assign(&commands.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), &[]);
+        let names: Vec<_> = commands.iter().map(|(name, _)| name.as_str()).collect();
+        let groups = names::assign(&names, &[]);
         for (name, line) in &commands {
-            tables.extend(self.group(&groups[name.as_str()], line, &volumes, facts));
+            tables.extend(self.group(&groups[name.as_str()], line, !mounts.is_empty(), facts));
         }
         Ok(Imported { text: document::render(tables), contexts, ..Imported::default() })
     }
 
-    const fn is_image(&self) -> bool {
-        matches!(self.code, Code::Image { .. })
-    }
-
     fn is_rails(&self) -> bool {
-        self.folder.has("config/application.rb")
+        self.part.has("config/application.rb")
     }
 
-    /// Also adds to `env` the variables that lead into a volume.
-    fn volumes(&self, facts: &mut Facts, env: &mut BTreeMap<String, Value>) -> Volumes {
-        let mut volumes = Volumes::new();
+    /// The items of `boot.volumes`. Also adds to `env` the variables that lead into a volume.
+    fn mounts(&self, facts: &mut Facts, env: &mut Variables) -> Vec<String> {
+        let mut mounts = Vec::new();
         for (name, (value, file)) in facts.sqlite.clone() {
-            let has_volume = facts.data.iter().any(|path| {
-                Path::new(file.trim_start_matches("./"))
-                    .parent()
-                    .is_some_and(|dir| dir.starts_with(path))
-            });
-            let is_usable = self.is_image() || !file.starts_with('/');
-            if is_usable && (has_volume || self.folder.is_tracked(&file)) {
-                facts.add_data(&name, &file);
+            let path = Path::new(file.trim_start_matches("./"));
+            let has_volume = facts.data.iter().any(|data| path != data && path.starts_with(data));
+            if (has_volume && (facts.is_image || path.is_relative())) || self.part.is_tracked(&file)
+            {
+                facts.add_data(Guessed(&name), &file);
                 facts.env.entry(name).or_insert(value);
-            } else {
-                let moved =
-                    format!("{{volume:{SQLITE}}}/{}", file.rsplit('/').next().unwrap_or_default());
-                facts.data.retain(|path| *path != file.trim_start_matches("./"));
-                facts.took(&name, format!("its SQLite file is in the volume {SQLITE}"));
-                env.insert(
-                    name,
-                    Value::Text(
-                        command::escaped(&value)
-                            .replace("%kernel.project_dir%/", "")
-                            .replace(&file, &moved),
-                    ),
-                );
-                volumes.insert(SQLITE.to_owned(), None);
+                continue;
             }
+            facts.data.retain(|data| path != data);
+            facts.guess(&name, check::DATA, "its SQLite file is in the volume sqlite");
+            let moved = format!("{{volume:sqlite}}/{}", base_name(&file));
+            env.insert(name, Value::Text(command::escaped(&value).replace(&file, &moved)));
+            mounts = vec!["sqlite".to_owned()];
         }
+
         let mut paths = Vec::new();
-        for path in &facts.data.clone() {
-            // Only running the program would show whether it still uses its file.
-            let may_be_unused = seems_to_use_server(facts) && is_database_file(path);
-            match self.mount_point(path) {
-                Some(place) if may_be_unused => {
-                    facts.took(path, "it has a volume in case the project ignores DATABASE_URL; without volumes, nodes can run on several servers");
-                    paths.push(place);
-                }
-                None if may_be_unused => facts.warn(path, "no volume can be put there; unless the project uses DATABASE_URL instead, each deploy starts without this data"),
+        for path in facts.data.clone() {
+            match self.mount_point(&path) {
                 Some(place) => paths.push(place),
-                None => facts.warn(path, "no volume can be put there, so each deploy would start without this data; move it to a folder of its own, and add that to `boot.volumes`"),
+                None => facts.warn(&path, "no volume can be put there, so each deploy would start without this data; move it to a folder of its own, and add that to `boot.volumes`"),
             }
         }
         paths.sort();
         paths.dedup_by(|inner, outer| Path::new(inner).starts_with(outer));
         for path in paths {
-            let short = names::valid(path.rsplit('/').next().unwrap_or_default());
-            volumes.insert(
-                if volumes.contains_key(&short) {
-                    names::valid(&format!("at-{path}"))
-                } else {
-                    short
-                },
-                Some(path),
-            );
+            let short = names::valid(base_name(&path));
+            let is_taken = mounts.iter().any(|mount| mount.split(':').next() == Some(&short));
+            let name = if is_taken { names::valid(&format!("at-{path}")) } else { short };
+            mounts.push(format!("{name}:{path}"));
         }
-        volumes
+        mounts
     }
 
     fn mount_point(&self, path: &str) -> Option<String> {
-        let Code::Image { workdir, .. } = &self.code else {
+        let Code::Image { file, .. } = &self.code else {
             return (!path.starts_with('/')).then(|| path.to_owned());
         };
         let folder = if is_database_file(path) { path.rsplit_once('/')?.0 } else { path };
         // A volume would hide the next release's code.
         let has_code = folder != path
-            && self.folder.code().iter().any(|(file, _)| Path::new(file).starts_with(folder));
-        let place = Path::new(workdir).join(folder);
+            && self.part.below(folder).any(|file| meaning::ends_in(file, "py rb js ts php"));
+        let place = Path::new(&file.stage().workdir).join(folder);
         (place.is_absolute() && !has_code).then(|| place.display().to_string())
     }
 
-    fn write_code(&self, template: &mut Table, facts: &Facts) {
-        let found = match &self.code {
-            Code::Source(found) => found,
-            Code::Image { build, .. } => return write_build(template, build),
-        };
-        template.set("boot.source", Value::text("."));
-        if !found.commands.is_empty() {
-            template.set("boot.install.command", script(&found.commands));
-            template.set("boot.install.inputs", Value::texts(found.inputs()));
-            template.set("boot.install.creates", Value::texts(found.creates.iter().copied()));
-        }
-        if !found.setup.is_empty() {
-            // A build may load settings that insist on a database, though it runs before there is one.
-            let urls = facts
-                .databases
-                .iter()
-                .flat_map(|engine| templates::unreachable_variables(*engine, facts));
-            let files = facts.sqlite.iter().map(|(name, (value, _))| (name.clone(), value.clone()));
-            let exports = urls
-                .chain(files)
-                .map(|(name, value)| format!("export {name}={}", shell_words::quote(&value)));
-            template
-                .set("boot.setup", script(&exports.chain(found.setup.clone()).collect::<Vec<_>>()));
-        }
-        if !found.commands.is_empty() || !found.setup.is_empty() {
-            template.set("boot.setup_env", Value::text(Source::ALL_VARIABLES));
-        }
-    }
-
-    fn write_variables(
-        &self,
-        template: &mut Table,
-        mut env: BTreeMap<String, Value>,
-        secrets: &mut Secrets<'_>,
-        facts: &Facts,
-    ) {
-        if self.is_image() {
+    fn write_variables(&self, template: &mut Table, mut env: Variables, facts: &mut Facts) {
+        if facts.is_image {
             env.extend(facts.port.map(|port| ("PORT".to_owned(), Value::Number(port.into()))));
         } else {
             env.extend(command::foreman_env());
         }
         if self.is_rails() {
             // Nodes share a release's folder, and a container that starts again has the same process id.
-            env.insert(
-                "PIDFILE".to_owned(),
-                Value::text(if self.is_image() { "/dev/shm/server.pid" } else { "{attempt}.pid" }),
-            );
+            let path = if facts.is_image { "/dev/shm/server.pid" } else { "{attempt}.pid" };
+            env.insert("PIDFILE".to_owned(), Value::text(path));
         }
         for (name, value) in &facts.env {
-            let is_own = secrets.known.get(name).is_some_and(|own| {
-                driver_project::meaning::for_production(name, own, &facts.domains).is_none()
-            });
-            if !is_own && !facts.secrets.contains_key(name) {
-                env.entry(name.clone()).or_insert_with(|| Value::Text(command::escaped(value)));
-            }
+            env.entry(name.clone()).or_insert_with(|| Value::Text(command::escaped(value)));
         }
-        let mut references = Vec::new();
-        for (name, kind) in facts.secrets.iter().filter(|(name, _)| !env.contains_key(*name)) {
-            secrets.want(name, kind, facts);
-            match kind {
-                Secret::File(path) => {
-                    references.push((name.clone(), Value::Text(format!("file:{path}"))));
-                }
-                Secret::Optional => {}
-                // The user's own values come with the env file.
-                Secret::Required | Secret::Random if secrets.is_in_dotenv(name) => {}
-                Secret::Required | Secret::Random => {
-                    references.push((name.clone(), Value::Text(format!("env:{name}"))));
-                }
+
+        facts.secrets.retain(|name, _| !env.contains_key(name));
+        let references = facts.secrets.iter().filter_map(|(name, kind)| match kind {
+            Secret::Optional => None,
+            Secret::File(path) => Some((name.clone(), Value::Text(format!("file:{path}")))),
+            Secret::Required | Secret::Random | Secret::New => {
+                Some((name.clone(), Value::Text(format!("env:{name}"))))
             }
-        }
+        });
         template.set_each("boot.env", env.into_iter().collect());
-        template.set_each("boot.secret_env", references);
+        template.set_each("boot.secret_env", references.collect());
     }
 
-    fn group(&self, name: &str, line: &str, volumes: &Volumes, facts: &mut Facts) -> Vec<Table> {
+    fn group(&self, name: &str, line: &str, has_volumes: bool, facts: &mut Facts) -> Vec<Table> {
         let mut group = Table::new("group", name);
         group.set("extends", Value::text(TEMPLATE));
         if name == RELEASE {
@@ -286,12 +207,8 @@ impl Application<'_> {
         } else if facts.command(RELEASE).is_some() {
             group.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
         }
-        let port = if self.is_image() {
-            facts.port
-        } else {
-            facts.port.or(shell::own_port(line).map(|(port, _)| port))
-        };
-        if name == WEB && volumes.is_empty() && (self.is_image() || port.is_none()) {
+        let port = facts.port.or(shell::own_port(line).map(|(port, _)| port));
+        if name == WEB && !has_volumes && (facts.is_image || port.is_none()) {
             self.site.spread(&mut group);
         }
         self.write_command(&mut group, name, line, facts);
@@ -299,10 +216,11 @@ impl Application<'_> {
             group.set("policy.restart.attempts", (name == RELEASE).then_some(Value::Number(1)));
             return vec![group];
         }
+
         let fixed = port.map(|port| Value::fields([("http", Some(Value::Number(port.into())))]));
         group.set("boot.ports", fixed.unwrap_or_else(|| Value::texts(["http"])));
         self.site.guard(&mut group);
-        if self.is_image() {
+        if facts.is_image {
             return vec![group, self.site.service(WEB, Some("127.0.0.1:8080"))];
         }
         if let Some(port) = port {
@@ -310,18 +228,11 @@ impl Application<'_> {
             if !self.site.has_domains() {
                 return vec![group];
             }
-        } else if !line.is_empty() && !has_word(line, "PORT") && !facts.variables.contains("PORT") {
-            facts.took(WEB, "it must listen on the port in $PORT; --port names a fixed one");
+        } else if !line.is_empty() && !has_word(line, "PORT gunicorn") && !self.part.has("Procfile")
+        {
+            facts.guess(WEB, check::PORT, "it listens on $PORT");
         }
         vec![group, self.site.service(WEB, Some("127.0.0.1:${PORT:-5000}"))]
-    }
-
-    /// Given only `PORT`, Gunicorn listens on every interface, where visitors could bypass TLS.
-    fn is_gunicorn_without_address(&self, line: &str, facts: &Facts) -> bool {
-        let scripts = dockerfile::with_scripts(self.folder, line);
-        has_word(&scripts, "gunicorn")
-            && !scripts.split([' ', '=']).any(|word| is_one_of(word, "-b --bind"))
-            && !facts.variables.contains(GUNICORN_OPTIONS)
     }
 
     fn write_command(&self, group: &mut Table, name: &str, line: &str, facts: &Facts) {
@@ -330,31 +241,34 @@ impl Application<'_> {
             .retain(|(name, _)| !facts.env.contains_key(name) && !facts.secrets.contains_key(name));
         match &self.code {
             Code::Image { .. } if line.is_empty() => {}
-            Code::Image { entrypoint, .. } => {
-                group.set("boot.entrypoint", entrypoint.clone());
+            Code::Image { is_program, .. } => {
+                group.set("boot.entrypoint", is_program.then_some(Value::Flag(false)));
                 group.set("boot.command", command::written(line));
             }
             Code::Source(found) if line.is_empty() => {
-                let arguments = command::escaped(&shell_words::join(&found.served));
-                group.set(
-                    "boot.command",
-                    Value::Text(format!("{{levelhead}} serve-files {arguments} --port {{port}}")),
-                );
+                let arguments = command::escaped(found.served.as_deref().unwrap_or_default());
+                let line = format!("{{levelhead}} serve-files {arguments} --port {{port}}");
+                group.set("boot.command", Value::Text(line));
             }
             Code::Source(_) => {
-                let argument = if name == WEB && shell::own_port(line).is_none() {
-                    command::port_argument(line)
-                } else {
-                    None
-                };
-                group.set(
-                    "boot.command",
-                    command::wrapped(
-                        line,
-                        with_own_pid_file(&command::escaped(line)) + argument.unwrap_or_default(),
-                    ),
-                );
-                if name == WEB && self.is_gunicorn_without_address(line, facts) {
+                // An old node and its successor may share a folder, and so would share a pid file.
+                let mut written =
+                    format!("{} ", command::escaped(line)).replace(".pid ", "-{attempt}.pid ");
+                written.pop();
+                if name == WEB && shell::own_port(line).is_none() {
+                    written.extend(command::port_argument(line));
+                }
+                group.set("boot.command", command::wrapped(line, written));
+
+                // Given only `PORT`, Gunicorn listens on every interface, where visitors could bypass TLS.
+                let scripts = with_scripts(self.part, line);
+                let has_address =
+                    scripts.split([' ', '=']).any(|word| is_one_of(word, "-b --bind"));
+                if name == WEB
+                    && has_word(&scripts, "gunicorn")
+                    && !has_address
+                    && !facts.variables.contains(GUNICORN_OPTIONS)
+                {
                     passed.push((
                         GUNICORN_OPTIONS.to_owned(),
                         Value::text("--bind=127.0.0.1:{port}"),
@@ -370,49 +284,64 @@ impl Application<'_> {
     }
 }
 
-/// True if the site has an SQL server, and the project mentions the variable with its address.
-fn seems_to_use_server(facts: &Facts) -> bool {
-    facts.variables.contains("DATABASE_URL")
-        && facts.databases.iter().any(|engine| *engine != driver_project::Engine::Redis)
+fn write_source(template: &mut Table, found: &Installers, folder: &Folder, facts: &Facts) {
+    template.set("boot.source", Value::text(&folder.within));
+    if !found.commands.is_empty() {
+        let inputs = found
+            .inputs
+            .iter()
+            .filter(|input| *input == EVERYTHING || !found.inputs.contains(EVERYTHING));
+        template.set("boot.install.command", script(&found.commands.join("\n")));
+        template.set("boot.install.inputs", Value::texts(inputs));
+        template.set("boot.install.creates", Value::texts(found.creates.iter().copied()));
+    }
+
+    if !found.setup.is_empty() {
+        // A build may load settings that insist on a database, though it runs before there is one.
+        let urls = facts
+            .databases
+            .iter()
+            .flat_map(|engine| templates::unreachable_variables(*engine, facts));
+        let files = facts.sqlite.iter().map(|(name, (value, _))| (name.clone(), value.clone()));
+        let exports = urls
+            .chain(files)
+            .map(|(name, value)| format!("export {name}={}", shell_words::quote(&value)));
+        let lines: Vec<_> = exports.chain(found.setup.clone()).collect();
+        template.set("boot.setup", script(&lines.join("\n")));
+    }
+    if !found.commands.is_empty() || !found.setup.is_empty() {
+        template.set("boot.setup_env", Value::text(Source::ALL_VARIABLES));
+    }
 }
 
-/// An old node and its successor may share a folder, and so would share a pid file.
-fn with_own_pid_file(line: &str) -> String {
-    let words = line.split(' ').map(|word| match word.rsplit_once('.') {
-        Some((stem, ending)) if is_one_of(ending, "pid") => format!("{stem}-{{attempt}}.{ending}"),
-        Some(_) | None => word.to_owned(),
-    });
-    words.collect::<Vec<_>>().join(" ")
+fn write_build(template: &mut Table, file: &Dockerfile, facts: &Facts) -> Build {
+    let mut args = Variables::new();
+    for (name, default) in file.args.iter().filter(|(name, _)| meaning::is_usable(name)) {
+        // Such a value is built into the pages.
+        let is_setting = has_word(name, "public vite react") || facts.env.contains_key(name);
+        if is_setting && !meaning::is_secret(name, "") && !default.contains('}') {
+            let default = command::escaped(facts.env.get(name).unwrap_or(default));
+            args.insert(name.clone(), Value::Text(format!("${{{name}:-{default}}}")));
+        }
+    }
+    for (name, value) in &facts.build_args {
+        args.insert(name.clone(), Value::Text(command::escaped(value)));
+    }
+
+    if file.name().is_none() && file.target.is_none() && args.is_empty() {
+        template.set("shape.build", Value::text(&file.context));
+    } else {
+        template.set("shape.build.context", Value::text(&file.context));
+        template.set("shape.build.dockerfile", file.name().map(Value::Text));
+        template.set("shape.build.target", file.target.clone().map(Value::Text));
+        template.set_each("shape.build.args", args.into_iter().collect());
+    }
+    Build { context: file.context.clone(), dockerfile: file.name(), ..Build::default() }
 }
 
-fn write_build(template: &mut Table, build: &Build) {
-    let command = match build.command.as_slice() {
-        [] => None,
-        [line] => Some(Value::text(line)),
-        words => Some(Value::texts(words)),
-    };
-    let keys = [
-        ("dockerfile", build.dockerfile.clone().map(Value::Text)),
-        ("target", build.target.clone().map(Value::Text)),
-        ("command", command),
-    ];
-    if keys.iter().all(|(_, value)| value.is_none()) && build.args.is_empty() {
-        return template.set("shape.build", Value::text(&build.context));
+fn script(lines: &str) -> Value {
+    if lines.contains('\n') {
+        return Value::texts(["sh", "-ec", &command::escaped(&format!("{lines}\n"))]);
     }
-    template
-        .set("shape.build.context", (build.context != ".").then(|| Value::text(&build.context)));
-    for (key, value) in keys {
-        template.set(&format!("shape.build.{key}"), value);
-    }
-    template.set_each(
-        "shape.build.args",
-        build.args.iter().map(|(name, value)| (name.clone(), Value::text(value))).collect(),
-    );
-}
-
-fn script(lines: &[String]) -> Value {
-    match lines {
-        [line] => command::written(line),
-        _ => Value::texts(["sh", "-ec", &command::escaped(&(lines.join("\n") + "\n"))]),
-    }
+    command::written(lines)
 }

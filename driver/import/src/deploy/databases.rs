@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use driver_project::{
-    Choices, Engine, Facts, Folder, Secret, env_files, frameworks, meaning,
-    meaning::has_word,
-    outcome::{ImportError, Question, Result},
-    secrets::Secrets,
+    Choices, Engine, Facts, Folder, Secret,
+    env_files::{self, Values},
+    frameworks,
+    meaning::{self, has_word, is_one_of},
+    outcome::{ImportError, Result},
 };
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike};
 
-use super::templates::{self, Template};
+use super::{report, templates};
 use crate::{
     Imported, document,
     document::{Table, Value},
@@ -18,6 +19,9 @@ use crate::{
 
 /// The longest chain of templates that is followed.
 const CHAIN_MAX: usize = 8;
+/// The keys that give a group the project's code.
+const CODE: [[&str; 2]; 2] = [["boot", "source"], ["shape", "build"]];
+const SERVERS: &str = "postgres postgres.sh mariadbd mysqld redis-server valkey-server";
 
 /// The existing file `text` with the databases of `engines`. `secrets_file` gets their passwords.
 pub fn add_databases(
@@ -29,15 +33,14 @@ pub fn add_databases(
 ) -> Result<Imported> {
     let folder = &Folder::open(directory, tracked);
     let choices = Choices { with: engines.to_vec(), ..Choices::default() };
-    let mut read = Facts::new(&[], &choices);
-    read.variables = folder.variables();
-    env_files::read(folder, &mut read);
-    frameworks::read(folder, &mut read);
-    let facts = &mut Facts::new(&[], &choices);
-    frameworks::read_ignored_data(folder, &mut read);
+    let mut read = Facts::new(folder, &[], &choices, secrets_file);
+    frameworks::read(folder, None, "", &mut read);
+
+    // The file has all else that the project says.
+    let facts = &mut Facts::new(folder, &[], &choices, secrets_file);
     let mut files = read.data.iter().chain(read.sqlite.values().map(|(_, file)| file));
     if let Some(file) = files.find(|path| env_files::is_database_file(path))
-        && engines.iter().any(|engine| *engine != Engine::Redis)
+        && engines.iter().any(|engine| engine.is_sql())
     {
         facts.warn(file, "the new database starts empty, and the next `up` may switch the site to it; export your SQLite data first, and import it there");
     }
@@ -45,74 +48,35 @@ pub fn add_databases(
     facts.schemes = read.schemes;
     facts.sqlite = read.sqlite;
     facts.data = read.data;
-    let secrets = Secrets::read(folder, secrets_file);
-    env_files::read_addresses(".env", &secrets.known, facts);
-    finish(Imported { text: text.to_owned(), ..Imported::default() }, secrets, facts)
+
+    let imported = add(Imported { text: text.to_owned(), ..Imported::default() }, facts)?;
+    Ok(report::of_secrets(imported, folder, facts))
 }
 
-/// Adds the databases of `facts`, and the report of all that was read.
-pub(super) fn finish(
-    mut imported: Imported,
-    mut secrets: Secrets<'_>,
-    facts: &mut Facts,
-) -> Result<Imported> {
+/// Adds the databases of `facts`.
+pub(super) fn add(mut imported: Imported, facts: &mut Facts) -> Result<Imported> {
     for engine in facts.databases.clone() {
-        let file = imported.text.parse().map_err(|error: toml_edit::TomlError| {
-            ImportError::hinted(
-                format!("the cluster file is not valid: {}", error.message()),
-                "`levelhead validate` shows the place",
-            )
-        })?;
-        let file = File(file);
-        match file.names("group").iter().find(|group| file.engine_of(group) == Some(engine)) {
-            Some(group) => {
-                facts.took(group, format!("it is {} already, so none was added", engine.title()));
+        let file = File(imported.text.parse().map_err(|error: toml_edit::TomlError| {
+            let message = format!("the cluster file is not valid: {}", error.message());
+            ImportError::hinted(message, "`levelhead validate` shows the place")
+        })?);
+        match file.groups().iter().find(|group| file.engine_of(group) == Some(engine)) {
+            Some(group) if facts.choices.with.contains(&engine) => {
+                facts.took(group, format!("it is {} already, so none was added", engine.name()));
             }
-            None => imported.text = file.with(engine, &mut secrets, facts)?,
+            Some(_) => {}
+            None => imported.text = file.with(engine, facts)?,
         }
     }
-    for question in facts.questions.clone() {
-        let (flag, answers) = match question {
-            Question::From(files) => ("--from", files),
-            Question::Web(names) => ("--web", names),
-        };
-        facts.warn(&answers[0], format!("this was a guess; for another, delete the cluster file and repeat this with {flag} {}", answers[1..].join(" or ")));
-    }
-    let unset = facts.variables.iter().filter(|name| {
-        let is_key = meaning::is_random(name)
-            || (has_word(name, "auth") && meaning::ends_in(name, "secret"));
-        (is_key || meaning::is_own_password(name))
-            && !secrets.has(name)
-            && !imported.text.contains(*name)
-    });
-    let unset = unset.cloned().collect::<Vec<_>>().join(", ");
-    if !unset.is_empty() && !facts.domains.is_empty() {
-        facts.warn(
-            "the code",
-            format!("it reads {unset}; unless you set them, it may use public defaults"),
-        );
-    }
-    secrets.report(facts);
-    imported.notes = facts.notes().chain(imported.notes).collect();
-    imported.missing = secrets.required();
-    imported.samples = secrets.samples;
-    imported.generated = secrets.generated;
-    imported.questions.clone_from(&facts.questions);
     Ok(imported)
 }
 
 struct File(DocumentMut);
 
 impl File {
-    fn with(
-        mut self,
-        engine: Engine,
-        secrets: &mut Secrets<'_>,
-        facts: &mut Facts,
-    ) -> Result<String> {
+    fn with(mut self, engine: Engine, facts: &mut Facts) -> Result<String> {
         let name = engine.name();
-        let Template { port, password, container } = templates::of(engine);
-        let groups = self.names("group");
+        let (port, password, container) = templates::of(engine);
         if let Some(kind) =
             ["group", "volume", "service"].iter().find(|kind| self.get(&[kind, name]).is_some())
         {
@@ -123,78 +87,62 @@ impl File {
                 "rename or remove it, and repeat the command",
             ));
         }
+
         let clients = self.clients();
-        let first = clients.first().or(groups.first()).cloned().unwrap_or_default();
-        let provider = self
-            .of_group(&first, &["provider"])
-            .and_then(Item::as_str)
-            .unwrap_or_default()
-            .to_owned();
+        let first = clients.first().cloned().unwrap_or_default();
+        let provider = self.text_of(&first, &["provider"]).unwrap_or_default().to_owned();
         let hosts = self.hosts(&provider);
+        let containers = clients.iter().filter(|group| self.is_container(group)).count();
         // PostgreSQL refuses to run as root.
-        let is_root = hosts.first().map_or(rustix::process::geteuid().is_root(), |(_, address)| {
-            address.starts_with("root@")
-        });
-        let has_containers = clients.iter().any(|group| self.is_container(group));
-        let from_package = engine == Engine::Postgres && !has_containers && !is_root;
-        let is_one_host = hosts.len() == 1
-            || clients.iter().all(|group| {
-                self.of_group(group, &["placement", "require", "host"]).and_then(Item::as_str)
-                    == hosts.first().map(|(host, _)| host.as_str())
-            });
+        let is_root = match hosts.first() {
+            Some((_, address)) => address.starts_with("root@"),
+            None => rustix::process::geteuid().is_root(),
+        };
+        let from_package = engine == Engine::Postgres && containers == 0 && !is_root;
+
+        // Names resolve among the containers of one host.
+        let is_on_first = |group| {
+            self.text_of(group, &["placement", "require", "host"])
+                == hosts.first().map(|(host, _)| host.as_str())
+        };
         let by_name = self.get(&["provider", &provider, "service_names"]).and_then(Item::as_bool)
             == Some(true)
-            && is_one_host
-            && has_containers
-            && clients.iter().all(|group| self.is_container(group));
-        let (host, port) = if by_name {
-            (name.to_owned(), port.to_string())
-        } else {
-            (format!("{{service:{name}.host}}"), format!("{{service:{name}.port}}"))
-        };
-        let address =
-            if by_name { format!("{host}:{port}") } else { format!("{{service:{name}}}") };
+            && containers == clients.len()
+            && (hosts.len() == 1 || clients.iter().map(String::as_str).all(is_on_first));
         let mut variables = templates::client_variables(engine, facts);
-        if engine != Engine::Redis
-            && facts.variables.contains("DB_NAME")
-            && !variables.contains_key("DB_NAME")
-        {
-            facts.warn("DB_NAME", "it may be the path of the SQLite file, so it does not name the new database; once the project uses that, set it to \"app\"");
-        }
         for value in variables.values_mut() {
-            *value = value
-                .replace("@PASSWORD", &format!("${{{password}}}"))
-                .replace("@HOST:@PORT", &address)
-                .replace("@HOST", &host)
-                .replace("@PORT", &port);
+            *value = value.replace("@PASSWORD", &format!("${{{password}}}"));
+            if by_name {
+                *value = value.replace("@HOST", name).replace("@PORT", &port.to_string());
+            }
+            for (mark, part) in [("@HOST:@PORT", ""), ("@HOST", ".host"), ("@PORT", ".port")] {
+                *value = value.replace(mark, &format!("{{service:{name}{part}}}"));
+            }
         }
-        // Its volume is new, whatever other data there is.
-        secrets.want(password, &Secret::Random, &Facts::default());
-        self.connect(&clients, name, &Vec::from_iter(variables), secrets, facts);
-        self.add_env_file(secrets);
+
+        self.connect(&clients, name, &variables, facts);
+        facts.add_secret(password, Secret::New);
+        let source = if facts.known.contains_key(password) { ".env" } else { &facts.secrets_file };
+        self.add_env_file(source);
+        self.add_env_file(&facts.secrets_file);
         if from_package && !hosts.is_empty() {
             self.push(&["provider", &provider, "packages"], "postgresql".into());
         }
+
         let mut group = Table::new("group", name);
-        group.set(
-            "provider",
-            (!provider.is_empty() && (has_containers || from_package || !hosts.is_empty()))
-                .then(|| Value::text(&provider)),
-        );
-        let keys = if from_package { templates::POSTGRES_OF_PACKAGE } else { container }
-            .replace("@NAME", name);
+        let is_beside = containers > 0 || from_package || !hosts.is_empty();
+        group.set("provider", (is_beside && !provider.is_empty()).then(|| Value::text(&provider)));
+        let keys = if from_package { templates::POSTGRES_OF_PACKAGE } else { container };
         let common = format!(
             "boot.secret_env.{password} = \"env:{password}\"\nboot.stop_grace = \"2m\"\npolicy.timeouts.cancel = \"3m\"\n"
         );
-        let rest = [volume(name, &hosts)]
-            .into_iter()
-            .chain((!by_name).then(|| Table::new("service", name)));
+        let service = (!by_name).then(|| Table::new("service", name));
+        let rest = document::render([volume(name, &hosts)].into_iter().chain(service));
         facts.took(name, format!("added; it stops for a backup at 03:00 UTC, which `levelhead volume restore {name} --latest --stop` restores"));
         Ok(format!(
-            "{}\n\n{}{keys}{common}\n{}",
+            "{}\n\n{}{keys}{common}\n{rest}",
             self.0.to_string().trim_end(),
-            document::render([group]),
-            document::render(rest)
+            document::render([group])
         ))
     }
 
@@ -203,43 +151,42 @@ impl File {
         &mut self,
         clients: &[String],
         database: &str,
-        variables: &[(String, String)],
-        secrets: &Secrets<'_>,
+        variables: &Values,
         facts: &mut Facts,
     ) {
-        let addresses = variables.iter().filter(|(name, _)| meaning::ends_in(name, "url uri host"));
-        let is_taken = |name: &str| {
-            let is_remote = secrets.known.get(name).is_some_and(|value| {
-                meaning::is_other_machine(meaning::Url::parse(value).map_or(value, |url| url.host))
-            });
-            is_remote
-                || clients.iter().any(|group| {
-                    self.of_group(group, &["boot", "env", name]).is_some_and(Item::is_str)
-                        || self.of_group(group, &["boot", "secret_env", name]).is_some()
-                })
-        };
-        if let Some((name, value)) = addresses.into_iter().find(|(name, _)| is_taken(name)) {
-            facts.warn(database, format!("{name} is set already, and stays; once your data is here, use `boot.env.{name} = \"{value}\"`"));
-            return;
+        for (name, value) in
+            variables.iter().filter(|(name, _)| meaning::ends_in(name, "url uri host"))
+        {
+            let is_remote = facts
+                .known
+                .get(name)
+                .is_some_and(|own| meaning::is_other_machine(meaning::host(own)));
+            let is_set = |group: &String| {
+                ["env", "secret_env"]
+                    .iter()
+                    .any(|key| self.text_of(group, &["boot", key, name]).is_some())
+            };
+            if is_remote || clients.iter().any(is_set) {
+                return facts.warn(database, format!("{name} is set already, and stays; once your data is here, use `boot.env.{name} = \"{value}\"`"));
+            }
         }
+
         for group in clients {
-            let template = self.templates_of(&["group", group]).pop();
-            let shared = template.filter(|name| {
-                self.names("group").iter().all(|other| {
-                    clients.contains(other) || !self.templates_of(&["group", other]).contains(name)
-                })
-            });
-            let owner = shared.as_ref().map_or(["group", group], |name| ["template", name]);
+            // All groups of a template with the code are clients.
+            let template = self.templates_of(&["group", group]).pop().unwrap_or_default();
+            let has_code = CODE
+                .iter()
+                .any(|[table, key]| self.get(&["template", &template, table, key]).is_some());
             for (name, value) in variables {
-                let owner = if self.get(&["group", group, "boot", "env", name]).is_some() {
-                    ["group", group]
-                } else {
-                    owner
-                };
+                let own = ["group", group, "boot", "env", name];
+                let is_shared = has_code && self.get(&own).is_none();
+                let path =
+                    if is_shared { ["template", &template, "boot", "env", name] } else { own };
                 if self.of_group(group, &["boot", "secret_env", name]).is_none() {
-                    self.set(&[owner[0], owner[1], "boot", "env", name], value.into());
+                    self.set(&path, value.into());
                 }
             }
+
             if self.get(&["group", group, "after"]).is_some_and(|after| !after.is_table_like()) {
                 self.push(&["group", group, "after"], database.into());
             } else {
@@ -248,27 +195,20 @@ impl File {
         }
     }
 
-    fn add_env_file(&mut self, secrets: &Secrets<'_>) {
-        let is_in_dotenv = secrets.generated.is_empty();
-        for file in is_in_dotenv.then_some(".env").into_iter().chain([secrets.file]) {
-            let listed = self.get(&["env_file"]).map(Item::to_string).unwrap_or_default();
-            if listed.split(['"', '\'']).all(|path| path != file) {
-                let entry: [(_, toml_edit::Value); 2] =
-                    [("path", file.into()), ("required", false.into())];
-                self.push(&["env_file"], InlineTable::from_iter(entry).into());
-            }
+    fn add_env_file(&mut self, file: &str) {
+        let listed = self.get(&["env_file"]).map(Item::to_string).unwrap_or_default();
+        if listed.split(['"', '\'']).all(|path| path != file) {
+            let entry: [(_, toml_edit::Value); 2] =
+                [("path", file.into()), ("required", false.into())];
+            self.push(&["env_file"], InlineTable::from_iter(entry).into());
         }
     }
 
     /// The groups with the project's code, or else all that are no database.
     fn clients(&self) -> Vec<String> {
-        let mut groups = self.names("group");
+        let mut groups = self.groups();
         groups.retain(|group| self.engine_of(group).is_none());
-        let has_code = |group: &String| {
-            [["boot", "source"], ["shape", "build"]]
-                .iter()
-                .any(|key| self.of_group(group, key).is_some())
-        };
+        let has_code = |group: &String| CODE.iter().any(|key| self.of_group(group, key).is_some());
         if groups.iter().any(has_code) {
             groups.retain(has_code);
         }
@@ -276,20 +216,15 @@ impl File {
     }
 
     fn engine_of(&self, group: &str) -> Option<Engine> {
-        if let Some(image) = self.of_group(group, &["shape", "image"]) {
-            return Engine::named(meaning::image_name(image.as_str()?));
+        if let Some(image) = self.text_of(group, &["shape", "image"]) {
+            return Engine::named(meaning::base_name(image));
         }
         let command = self.of_group(group, &["boot", "command"])?.to_string();
-        let mut programs = command.split([' ', '/', '"', '\'']);
         let has_data = self.of_group(group, &["boot", "volumes"]).is_some()
             || has_word(&command, "data server");
-        let server = programs.find(|word| {
-            has_data
-                && meaning::is_one_of(
-                    word,
-                    "postgres postgres.sh mariadbd mysqld redis-server valkey-server",
-                )
-        })?;
+        let server = command
+            .split([' ', '/', '"', '\''])
+            .find(|word| has_data && is_one_of(word, SERVERS))?;
         Engine::named(server.trim_end_matches('d'))
     }
 
@@ -313,9 +248,13 @@ impl File {
         path.iter().try_fold(self.0.as_item(), |item, key| item.get(key))
     }
 
-    fn names(&self, kind: &str) -> Vec<String> {
-        let tables = self.get(&[kind]).and_then(Item::as_table_like);
+    fn groups(&self) -> Vec<String> {
+        let tables = self.get(&["group"]).and_then(Item::as_table_like);
         tables.into_iter().flat_map(TableLike::iter).map(|(name, _)| name.to_owned()).collect()
+    }
+
+    fn text_of(&self, group: &str, path: &[&str]) -> Option<&str> {
+        self.of_group(group, path)?.as_str()
     }
 
     fn templates_of(&self, owner: &[&str]) -> Vec<String> {

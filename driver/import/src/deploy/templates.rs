@@ -7,16 +7,9 @@ use driver_project::{
     meaning::{ends_in, has_word, is_one_of},
 };
 
-/// In a text, `@NAME` is the name of the group and of its volume.
-pub(super) struct Template {
-    pub(super) port: u16,
-    pub(super) password: &'static str,
-    pub(super) container: &'static str,
-}
-
 const POSTGRES: &str = r#"shape.image = "postgres:17"
 boot.ports = { sql = 5432 }
-boot.volumes = ["@NAME:/var/lib/postgresql/data"]
+boot.volumes = ["postgres:/var/lib/postgresql/data"]
 boot.env = { POSTGRES_USER = "app", POSTGRES_DB = "app" }
 boot.stop_signal = "INT"
 policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -U app", interval = "1s" }
@@ -34,8 +27,8 @@ fi
 exec "/usr/lib/postgresql/$(cat data/PG_VERSION)/bin/postgres" -D data -h 127.0.0.1 -p {port} -k ""
 ''']
 boot.ports = ["sql"]
-boot.volumes = ["@NAME"]
-boot.workdir = "{volume:@NAME}"
+boot.volumes = ["postgres"]
+boot.workdir = "{volume:postgres}"
 boot.stop_signal = "INT"
 boot.stop_target = "main"
 policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -p {port} -U app", interval = "1s" }
@@ -43,7 +36,7 @@ policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -p {port} -U app", i
 
 const MARIADB: &str = r#"shape.image = "mariadb:11.4"
 boot.ports = { sql = 3306 }
-boot.volumes = ["@NAME:/var/lib/mysql"]
+boot.volumes = ["mariadb:/var/lib/mysql"]
 boot.env = { MARIADB_USER = "app", MARIADB_DATABASE = "app", MARIADB_ROOT_HOST = "localhost" }
 boot.secret_env.MARIADB_ROOT_PASSWORD = "env:MARIADB_PASSWORD"
 boot.stop_signal = "TERM"
@@ -55,35 +48,26 @@ const REDIS: &str = r#"shape.image = "redis:7.2"
 boot.command = "redis-server /etc/redis.conf --dir /data --appendonly yes"
 boot.configs = { "/etc/redis.conf" = 'requirepass "${REDIS_PASSWORD}"' }
 boot.ports = { redis = 6379 }
-boot.volumes = ["@NAME:/data"]
+boot.volumes = ["redis:/data"]
 boot.secret_env.REDISCLI_AUTH = "env:REDIS_PASSWORD"
 boot.stop_signal = "TERM"
 policy.probes.readiness = { exec = "redis-cli -e ping", interval = "1s" }
 "#;
 
-pub(super) const fn of(engine: Engine) -> Template {
+/// The port, the variable with the password, and the keys of the group.
+pub(super) const fn of(engine: Engine) -> (u16, &'static str, &'static str) {
     match engine {
-        Engine::Postgres => {
-            Template { port: 5432, password: "POSTGRES_PASSWORD", container: POSTGRES }
-        }
-        Engine::Mariadb => {
-            Template { port: 3306, password: "MARIADB_PASSWORD", container: MARIADB }
-        }
-        Engine::Redis => Template { port: 6379, password: "REDIS_PASSWORD", container: REDIS },
+        Engine::Postgres => (5432, "POSTGRES_PASSWORD", POSTGRES),
+        Engine::Mariadb => (3306, "MARIADB_PASSWORD", MARIADB),
+        Engine::Redis => (6379, "REDIS_PASSWORD", REDIS),
     }
 }
 
 /// The variables by which the application finds the database. Their values have `@HOST`, `@PORT` and `@PASSWORD`.
 pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String, String> {
     let (usual, scheme, prefixes) = match engine {
-        Engine::Postgres => {
-            ("DATABASE_URL", "postgresql", "DB DATABASE POSTGRES PG SQL SPRING_DATASOURCE")
-        }
-        Engine::Mariadb => (
-            "DATABASE_URL",
-            "mysql",
-            "DB DATABASE MYSQL MARIADB SQL SPRING_DATASOURCE WORDPRESS_DB",
-        ),
+        Engine::Postgres => ("DATABASE_URL", "postgresql", "DB DATABASE POSTGRES PG SQL"),
+        Engine::Mariadb => ("DATABASE_URL", "mysql", "DB DATABASE MYSQL MARIADB SQL"),
         Engine::Redis => ("REDIS_URL", "redis", "REDIS RQ_REDIS"),
     };
     let url = |scheme: &str| match engine {
@@ -96,24 +80,23 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
         // Go's usual driver insists on TLS otherwise.
         all.insert("PGSSLMODE".to_owned(), "disable".to_owned());
     }
-    for name in &facts.variables {
-        let Some((prefix, part)) =
-            name.rsplit_once('_').or(name.strip_prefix("PG").map(|part| ("PG", part)))
-        else {
-            continue;
-        };
+
+    // A program that stays on SQLite would take `app` for a file outside its volume.
+    let has_file = facts.data.iter().any(|path| env_files::is_database_file(path));
+    let may_be_file =
+        |name: &str| facts.sqlite.contains_key(name) || (has_file && name == "DB_NAME");
+    for name in facts.variables.iter().filter(|name| ends_in(name, "url") || !may_be_file(name)) {
+        let parts = name.rsplit_once('_').or(name.strip_prefix("PG").map(|part| ("PG", part)));
+        let Some((prefix, part)) = parts else { continue };
+        let is_jdbc = prefix == "SPRING_DATASOURCE" && engine.is_sql();
         let value = match part {
-            _ if !is_one_of(prefix, prefixes) => continue,
-            "URL" if ends_in(prefix, "datasource") => url(&format!("jdbc:{scheme}")),
+            _ if !is_one_of(prefix, prefixes) && !is_jdbc => continue,
+            "URL" if is_jdbc => url(&format!("jdbc:{scheme}")),
             "URL" | "URI" => url(scheme),
             "HOST" | "HOSTNAME" | "SERVER" => "@HOST".to_owned(),
             "PORT" => "@PORT".to_owned(),
             "PASSWORD" | "PASS" => "@PASSWORD".to_owned(),
-            // A program that stays on SQLite would take `app` for a file outside its volume.
-            _ if may_name_sqlite_file(name, facts) => continue,
-            "USER" | "USERNAME" | "NAME" | "DATABASE" | "DB" if engine != Engine::Redis => {
-                "app".to_owned()
-            }
+            "USER" | "USERNAME" | "NAME" | "DATABASE" | "DB" if engine.is_sql() => "app".to_owned(),
             "CONNECTION" if prefix == "DB" => scheme.replace("postgresql", "pgsql"),
             _ => continue,
         };
@@ -124,27 +107,13 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
     all
 }
 
-/// True if the variable `name` is, or may be, the path of the project's database file.
-fn may_name_sqlite_file(name: &str, facts: &Facts) -> bool {
-    // With this variable, the file can make the program leave SQLite.
-    if facts.variables.contains("DB_CONNECTION") {
-        return false;
-    }
-
-    let has_file = facts.data.iter().any(|path| env_files::is_database_file(path));
-    facts.sqlite.contains_key(name) || (has_file && name == "DB_NAME")
-}
-
 /// Those of them with an address, which here leads nowhere.
 pub(super) fn unreachable_variables(engine: Engine, facts: &Facts) -> BTreeMap<String, String> {
     let mut all = client_variables(engine, facts);
     all.retain(|_, value| has_word(value, "HOST PORT"));
     for value in all.values_mut() {
-        *value = value
-            .replace("app:@PASSWORD@", "")
-            .replace(":@PASSWORD@", "")
-            .replace("@HOST", "127.0.0.1")
-            .replace("@PORT", "1");
+        let without_login = value.replace("app:@PASSWORD@", "").replace(":@PASSWORD@", "");
+        *value = without_login.replace("@HOST", "127.0.0.1").replace("@PORT", "1");
     }
     all
 }

@@ -47,9 +47,8 @@ fn data_becomes_a_volume_even_if_the_image_has_the_folder() {
 #[test]
 fn services_still_share_their_data_and_no_declared_volume() {
     let services = "a: {image: a, volumes: ['./data:/d', 'data:/e']}\n  \
-                    b: {image: b, volumes: ['./data/public/:/html:ro']}\nvolumes: {data: }";
-    let expected = "volumes [data_2:/d, data-public:/d/public, data:/e]; \
-                    volumes [data-public:/html:ro]";
+                    b: {image: b, volumes: ['./data/:/html:ro']}\nvolumes: {data: }";
+    let expected = "volumes [data_2:/d, data:/e]; volumes [data_2:/html:ro]";
     assert_eq!(deploy(services, &[], &[]).0, expected);
 }
 

@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod compose;
+mod guesses;
 mod host_mounts;
 mod invalid;
 mod meaning;

@@ -4,12 +4,12 @@ use driver_project::Engine;
 
 use crate::support::{Project, assert_has};
 
-const IMAGE: (&str, &str) =
+pub(crate) const IMAGE: (&str, &str) =
     ("Dockerfile", "FROM a\nWORKDIR /app\nCOPY . .\nARG P=3000\nEXPOSE 443 $P\nCMD serve\n");
 
 /// The file and its notes have all of `wanted`, and none of `unwanted`.
 #[track_caller]
-fn assert_site(files: &[(&str, &str)], wanted: &[&str], unwanted: &[&str]) {
+pub(crate) fn assert_site(files: &[(&str, &str)], wanted: &[&str], unwanted: &[&str]) {
     let project = Project::new();
     project.write(files);
     let text = project.site();
@@ -46,10 +46,14 @@ networks: {back: {internal: true}}";
     assert_site(
         &[IMAGE, ("compose.yaml", tools)],
         &["http = 3000", "[group.mariadb]", "--from compose.yaml"],
-        &["viewer"],
+        &["shape.image = \"viewer"],
     );
     let two = "services: {one: {build: ., ports: ['81:80']}, two: {build: ., ports: ['82:80']}}";
-    assert_site(&[IMAGE, ("compose.yaml", two)], &["group = \"one\"", "--web two"], &[]);
+    assert_site(
+        &[IMAGE, ("compose.yaml", two)],
+        &["group = \"one\"", "and not two; ", "--web"],
+        &[],
+    );
 }
 
 #[test]
@@ -73,7 +77,7 @@ fn production_wins_over_development() {
 }
 
 #[test]
-fn committed_passwords_are_replaced_everywhere_unless_data_or_code_has_them() {
+fn committed_passwords_are_replaced_everywhere_unless_data_has_them_or_no_client_is_given_them() {
     let compose = ("compose.yaml", "services:
   db:
     image: mariadb
@@ -90,7 +94,7 @@ fn committed_passwords_are_replaced_everywhere_unless_data_or_code_has_them() {
     let public = ["hunter", "toor", "cached", "signed", "sk_sample"];
     assert_site(
         &[IMAGE, compose, example],
-        &[generated, "DB_PASS = \"env:MYSQL_PASSWORD\"", "missing: STRIPE_SECRET_KEY;"],
+        &[generated, "DB_PASS = \"env:MYSQL_PASSWORD\"", "if you use them: STRIPE_SECRET_KEY"],
         &public,
     );
     assert_site(
@@ -98,11 +102,9 @@ fn committed_passwords_are_replaced_everywhere_unless_data_or_code_has_them() {
         &["because ./rows may depend"],
         &["generated JWT", "hunter"],
     );
-    assert_site(
-        &[IMAGE, compose, ("db.js", "connect('mysql://a:hunter@db')")],
-        &["\"hunter\"", "db.js: it has the password"],
-        &[],
-    );
+    let in_code =
+        "services: {web: {build: .}, db: {image: mariadb, environment: {MYSQL_PASSWORD: hunter}}}";
+    assert_site(&[IMAGE, ("compose.yaml", in_code)], &["\"hunter\"", "stays as committed"], &[]);
 }
 
 #[test]
@@ -191,7 +193,7 @@ fn each_language_is_built_and_runs_in_production_mode() {
             &[],
         );
     }
-    let rows: [(&[_], &[_]); 8] = [
+    let rows: [(&[_], &[_]); 7] = [
         (
             &[("package.json", r#"{"scripts": {"start": "vite"}, "dependencies": {"vite": "5"}}"#)],
             &["serve-files dist --fallback index.html"],
@@ -210,18 +212,13 @@ fn each_language_is_built_and_runs_in_production_mode() {
             &["RAILS_ENV", "{attempt}.pid", "storage:storage", "db:prepare"],
         ),
         (
-            &[
-                ("go.mod", ""),
-                ("cmd/tool/a.go", "func main()"),
-                ("cmd/web/a.go", "func main() { Listen(\":8123\") }"),
-            ],
-            &["bin/server ./cmd/web", "http = 8123"],
+            &[("go.mod", ""), ("cmd/tool/a.go", "package main"), ("cmd/web/a.go", "package main")],
+            &["bin/server ./cmd/web", "listens on $PORT; the first `up`"],
         ),
         (
             &[("Cargo.toml", "package.name = 'shop'"), ("src/main.rs", "env::var(\"PORT\")")],
             &["\"target/release/shop\"", "ports = [\"http\"]"],
         ),
-        (&[("composer.json", "{}"), package], &["railpack build . --name {image}"]),
         (&[("Procfile", "web: serve --pid=run/web.pid")], &["run/web-{attempt}.pid"]),
     ];
     for (files, wanted) in rows {
@@ -233,7 +230,11 @@ fn each_language_is_built_and_runs_in_production_mode() {
 fn each_installer_gets_the_files_that_it_reads() {
     let rows: [(&[_], _); 6] = [
         (
-            &[("requirements.txt", "-r sub/a.txt\r\n"), ("sub/a.txt", "-c b.txt\n-r a.txt")],
+            &[
+                ("requirements.txt", "-r sub/a.txt\r\n"),
+                ("sub/a.txt", "-c b.txt\n-r a.txt"),
+                ("sub/b.txt", ""),
+            ],
             r#"["requirements.txt", "sub/a.txt", "sub/b.txt"]"#,
         ),
         (&[("requirements.txt", "-e .")], r#"["."]"#),
@@ -290,22 +291,21 @@ fn a_database_joins_a_file_in_any_style_and_takes_no_url_or_volume() {
 #[test]
 fn an_sqlite_file_keeps_its_volume_beside_a_database_server() {
     let server = ("app.json", r#"{"addons": ["heroku-postgresql"]}"#);
-    let code = ("app.py", "connect('notes.db')\nexport(environ['DATABASE_URL'])");
-    let ignored = (".gitignore", "notes.db");
+    let django = ("manage.py", "import django");
+    let settings = ("a/settings.py", "NAME = DIR / 'notes.db'");
     let procfile = ("Procfile", "web: serve");
     assert_site(
-        &[server, code, ignored, procfile],
+        &[server, django, settings, procfile],
         &[":notes.db\"", "access = \"shared\"", "[group.postgres]"],
         &[],
     );
-    assert_site(&[server, code, ignored, IMAGE], &["each deploy starts without this data"], &[]);
+    assert_site(&[django, settings, IMAGE], &["each deploy would start without this data"], &[]);
     let named = (".env.example", "DB_NAME=notes.db");
     assert_site(&[server, named, procfile], &["{volume:sqlite}/notes.db", "[group.postgres]"], &[]);
 
     // With the name of the new database, this program would make an SQLite file outside its volume.
-    let default = ("app.py", "connect(getenv('DB_NAME', 'notes.db'))");
-    let warned = [":notes.db\"", "it may be the path of the SQLite file"];
-    assert_site(&[server, default, ignored, procfile], &warned, &["DB_NAME ="]);
+    let default = ("a/settings.py", "NAME = getenv('DB_NAME', 'notes.db')");
+    assert_site(&[server, django, default, procfile], &[":notes.db\""], &["DB_NAME ="]);
 }
 
 #[test]
@@ -313,19 +313,10 @@ fn node_is_not_installed_for_the_tools_of_developers() {
     let python = ("requirements.txt", "");
     let procfile = ("Procfile", "web: serve");
     let linter = ("package.json", r#"{"devDependencies": {"eslint": "9"}}"#);
-    let bundler = ("package.json", r#"{"devDependencies": {"eslint": "9", "vite": "5"}}"#);
-    assert_site(&[python, procfile, linter], &["only developers need"], &["npm"]);
-    assert_site(&[python, procfile, bundler, (".buildpacks", "heroku/python")], &[], &["npm"]);
-    assert_site(&[python, procfile, bundler], &["npm install"], &[]);
+    let bundler = ("package.json", r#"{"scripts": {"build": "vite build"}}"#);
+    assert_site(&[python, procfile, linter], &[], &["npm"]);
+    assert_site(&[python, procfile, bundler], &["npm install"], &["NODE_ENV"]);
     assert_site(&[procfile, linter], &["npm install"], &[]);
-}
-
-#[test]
-fn an_ignored_folder_with_only_a_placeholder_holds_data() {
-    let code = ("app.rb", "save('files')");
-    let ignored = (".gitignore", "/files/*\n!README\n!*.rb");
-    assert_site(&[IMAGE, code, ignored, ("files/README", "")], &["files:/app/files"], &[]);
-    assert_site(&[IMAGE, code, ignored, ("files/list.rb", "")], &[], &["/app/files"]);
 }
 
 #[test]
@@ -336,12 +327,6 @@ fn django_gets_its_settings_if_nothing_names_them() {
     assert_site(&[procfile, settings, ("manage.py", "import django")], &module, &[]);
     let named = ("manage.py", "setdefault('DJANGO_SETTINGS_MODULE', 'shop.live')");
     assert_site(&[procfile, settings, named], &[], &module);
-}
-
-#[test]
-fn a_key_in_the_settings_for_tests_is_no_concern() {
-    let settings = "class Testing:\n  SECRET_KEY = 'only for the tests'\nclass Live:\n  JWT_SECRET = 'known to everyone'";
-    assert_site(&[IMAGE, ("config.py", settings)], &["`JWT_SECRET` is public"], &["`SECRET_KEY`"]);
 }
 
 #[test]
@@ -365,16 +350,14 @@ fn gunicorn_listens_on_loopback_unless_the_project_chooses() {
 }
 
 #[test]
-fn committed_static_files_of_django_are_not_collected_again() {
+fn static_files_of_django_are_collected() {
     let files = [
-        ("static/staticfiles.json", "{}"),
         ("manage.py", "import django"),
         ("requirements.txt", ""),
         ("Procfile", "web: serve"),
         ("shop/settings.py", "STATIC_ROOT = 'static'\nMEDIA_ROOT = 'media'"),
     ];
-    assert_site(&files, &["serves no uploads"], &["collectstatic"]);
-    assert_site(&files[1..], &["collectstatic"], &[]);
+    assert_site(&files, &["serves no uploads", "collectstatic", "media:media"], &[]);
 }
 
 #[test]
@@ -382,7 +365,7 @@ fn workers_migrations_and_data_survive_the_usual_detours() {
     let program = ("Dockerfile", "FROM a\nEXPOSE 80\nENTRYPOINT [\"./boot\"]");
     assert_site(
         &[program, ("Procfile", "web: a\nworker: b")],
-        &["entrypoint = false\nboot.command = \"b\"", "no data is known"],
+        &["entrypoint = false\nboot.command = \"b\"", "it keeps nothing in files; `up` lists"],
         &["\"a\""],
     );
     assert_site(
@@ -400,7 +383,7 @@ fn workers_migrations_and_data_survive_the_usual_detours() {
     let settings =
         ("a/settings.py", "NAME = DIR / 'a.sqlite'\nHOST = env('DB_HOST')\nALLOWED_HOSTS = []");
     let files = [django, settings, ("requirements.txt", "psycopg"), ("Procfile", "web: a")];
-    assert_site(&files, &[":a.sqlite\"", "answers with 400"], &["[group.postgres]"]);
+    assert_site(&files, &[":a.sqlite\"", "answers with 400", "DB_HOST ="], &[]);
 }
 
 #[test]
@@ -433,7 +416,7 @@ volumes: {rows: {}}";
 #[test]
 fn compose_gets_the_keys_mode_and_data_that_the_code_asks_for() {
     let settings = "SECRET_KEY = os.environ.get(\n    'SECRET_KEY', 'a')\nDEBUG = bool(os.getenv('DEBUG'))\n\
-                    P = os.getenv('DB_PASSWORD')\nU = 'uploads'\njwt_secret: str = 'known to everybody'";
+                    P = os.getenv('DB_PASSWORD')\nMEDIA_ROOT = 'uploads'";
     let compose = "services:
   web: {build: ., ports: ['80'], env_file: .env, environment: {DEBUG: 0}, volumes: ['.:/app']}
   db: {image: postgres, environment: {POSTGRES_PASSWORD: '${DB_PASSWORD}'}}";
@@ -442,16 +425,14 @@ fn compose_gets_the_keys_mode_and_data_that_the_code_asks_for() {
             IMAGE,
             ("manage.py", "import django"),
             ("a/settings.py", settings),
-            (".gitignore", "uploads/"),
             ("compose.yaml", compose),
         ]
     };
     let wanted = [
         "generated DB_PASSWORD, SECRET_KEY",
-        "DB_PASSWORD = \"env:",
+        "cluster.env\", format",
         "DEBUG = \"\"",
         ":/app/uploads",
-        "`jwt_secret` is public",
     ];
     assert_site(&with(compose), &wanted, &[]);
     assert_site(
@@ -494,7 +475,7 @@ fn nothing_is_opened_or_left_out_without_a_word() {
     for (rule, words) in [
         ("return 403;", "files_from = \"web\""),
         ("internal;", "[group.front]"),
-        ("return 404;", "--web front"),
+        ("return 404;", "front only passes requests on"),
     ] {
         let settings = format!("{rule} proxy_pass http://web:80;");
         let files = [IMAGE, compose, ("mail/Dockerfile", "FROM node"), ("a.conf", &settings)];
@@ -502,12 +483,7 @@ fn nothing_is_opened_or_left_out_without_a_word() {
     }
     let worker = "services: {worker: {build: ., profiles: [a]}}";
     assert_site(&[IMAGE, ("compose.yaml", worker)], &["seems to be a worker"], &[]);
-    assert_site(&[IMAGE, ("docker/compose.yaml", worker)], &["it was not read"], &[]);
-    let files = [
-        IMAGE,
-        (".env", "JWT_SECRET=a"),
-        ("env-example-sql", "JWT_SECRET=a"),
-        ("a.js", "process.env.AUTH_FORGOT_SECRET"),
-    ];
-    assert_site(&files, &["generated JWT_SECRET", "it reads AUTH_FORGOT_SECRET"], &[]);
+    assert_site(&[IMAGE, ("docker/compose.yaml", worker)], &["seems to be a worker"], &[]);
+    let files = [IMAGE, (".env", "JWT_SECRET=a"), ("env-example-sql", "JWT_SECRET=a")];
+    assert_site(&files, &["generated JWT_SECRET"], &[]);
 }

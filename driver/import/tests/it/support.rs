@@ -27,6 +27,10 @@ impl Project {
         }
     }
 
+    pub(crate) fn write_bytes(&self, name: &str, bytes: &[u8]) {
+        fs::write(self.0.path().join(name), bytes).unwrap();
+    }
+
     pub(crate) fn set_mode(&self, name: &str, mode: u32) {
         fs::set_permissions(self.0.path().join(name), fs::Permissions::from_mode(mode)).unwrap();
     }
@@ -63,14 +67,16 @@ impl Project {
 
     /// The valid file of a site on one host, followed by its notes.
     pub(crate) fn site(&self) -> String {
-        let site = Site::new(
-            Uuid::from_bytes([1; 16]),
-            &["me@a.test".to_owned()],
-            &["shop.test".to_owned()],
-        )
-        .unwrap();
+        self.site_from(&[]).unwrap()
+    }
+
+    /// The same with `--from`.
+    pub(crate) fn site_from(&self, files: &[&str]) -> Result<String, ImportError> {
+        let hosts = ["me@a.test".to_owned()];
+        let mut site = Site::new(Uuid::from_bytes([1; 16]), &hosts, &["shop.test".to_owned()])?;
+        site.choices.from = files.iter().map(|file| (*file).to_owned()).collect();
         let target = Target { site: Some(&site), ..Target::default() };
-        self.checked(&start(self.0.path(), target, &Inputs::default()).unwrap())
+        Ok(self.checked(&start(self.0.path(), target, &Inputs::default())?))
     }
 
     /// The same for the existing file `text` with a database.

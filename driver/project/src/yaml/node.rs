@@ -139,6 +139,12 @@ impl Node {
         }
     }
 
+    /// Adds an item to the list `key`.
+    pub fn push(&mut self, key: &str, content: Content) {
+        let items = [self.children_of(key), &[self.sibling("", content)]].concat();
+        self.put(&[key], Content::List(items));
+    }
+
     pub fn put_text(&mut self, path: &[&str], text: impl Into<String>) {
         self.put(path, Content::Text(text.into()));
     }

@@ -1,326 +1,227 @@
 //! Makes the project's own services run its code for production, with what its other files add.
 
-use std::{collections::BTreeMap, path::Path};
+use std::path::Path;
 
 use driver_project::{
-    Choices, Facts, Folder, RELEASE, Secret,
+    Engine, Facts, RELEASE, Secret, check,
     dockerfile::{Dockerfile, with_scripts},
-    env_files, frameworks, meaning,
-    meaning::{DEVELOPMENT, has_word, is_one_of},
+    frameworks,
+    meaning::{DEVELOPMENT, base_name, ends_in, has_word, is_for_development, is_one_of},
     platforms,
-    secrets::Secrets,
     yaml::{Content, Node},
 };
 
 use super::{
     credentials::reference,
-    restarts,
-    roles::{self, Reader, Role, services_mut},
+    roles::{self, Reader, Role, has_variable, services_mut},
 };
-use crate::names;
+use crate::{compose::convert::Front, names};
 
-/// True if the service runs a published image of this project.
-pub(super) fn is_published(service: &Node, reader: Reader<'_>) -> bool {
-    let folder = reader.folder;
-    let image = reader.image(service).to_lowercase();
-    let title: String =
-        folder.text("README.md").lines().filter(|line| line.starts_with("# ")).take(1).collect();
-    let manifests = ["package.json", "Cargo.toml", "pyproject.toml", "composer.json", "go.mod"]
-        .map(|file| folder.text(file));
-    let named =
-        manifests.iter().filter_map(|text| text.lines().find(|line| has_word(line, "name module")));
-    let own = [names::of_directory(folder.dir), title].into_iter().chain(named.map(str::to_owned));
-    let is_named = |text: String| {
-        text.to_lowercase()
-            .split(|c: char| !c.is_alphanumeric() && !"-_".contains(c))
-            .any(|word| word == image)
-    };
-    service.peek("build").is_none()
-        && !image.is_empty()
-        && reader.role(service) == Role::Application
-        && own.into_iter().any(is_named)
-}
+/// The keys of a service that its migration needs too.
+const INHERITED: &str = "build depends_on env_file environment secrets user volumes working_dir";
 
-/// The Dockerfile that takes the place of one for development.
-pub(super) fn for_production(file: &Dockerfile, reader: Reader<'_>) -> Option<Dockerfile> {
-    if !has_word(&file.path, DEVELOPMENT) {
-        return Some(Dockerfile::read(reader.folder, &file.path));
+/// The Dockerfile of a service, or the one that takes its place if it is for development.
+pub(super) fn for_production(service: &Node, reader: Reader<'_>) -> Option<Dockerfile> {
+    let file = reader.dockerfile(service)?;
+    if !has_word(&file.path, DEVELOPMENT) && !has_word(&file.stage().name, DEVELOPMENT) {
+        return Some(file);
     }
-    let names = ["Dockerfile.prod", "Dockerfile.production", "Dockerfile"];
-    let mut paths = names.iter().map(|name| format!("{}/{name}", file.context));
-    Some(Dockerfile::read(reader.folder, &paths.find(|path| reader.folder.has(path))?))
+    let beside = ["Dockerfile.prod", "Dockerfile.production", "Dockerfile"]
+        .map(|name| format!("{}/{name}", file.context));
+    let mut paths =
+        [&file.path].into_iter().filter(|path| !has_word(path, DEVELOPMENT)).chain(&beside);
+    let other = Dockerfile::read(reader.folder, paths.find(|path| reader.folder.has(path))?);
+    Some(Dockerfile { context: file.context, ..other })
 }
 
-/// Replaces builds and commands for development, and builds the checkout in place of its published image.
-pub(super) fn use_own_code(root: &mut Node, reader: Reader<'_>, facts: &mut Facts) {
+/// Replaces builds, commands and modes for development. The `published` services get the build of `checkout`.
+pub(super) fn use_own_code(
+    root: &mut Node,
+    published: &[String],
+    checkout: Option<&Dockerfile>,
+    reader: Reader<'_>,
+    facts: &mut Facts,
+) {
     let source = root.origin.path.display().to_string();
-    let own = Dockerfile::all(reader.folder).into_iter().next();
     for service in services_mut(root) {
         let name = service.key.clone();
-        let mut better = None;
-        if let Some(file) = reader.dockerfile(service) {
-            if has_word(&file.path, DEVELOPMENT) || has_word(&file.stage().name, DEVELOPMENT) {
-                better = for_production(&file, reader);
-                if let Some(other) = &mut better {
-                    other.context = file.context;
-                }
-            }
-        } else if is_published(service, reader)
-            && let Some(mut file) = own.clone()
+        let mut better = for_production(service, reader);
+        if let Some(file) =
+            checkout.filter(|_| published.contains(&name) && service.peek("build").is_none())
         {
             let image = reader.image(service);
-            file.target = file
-                .stages
-                .iter()
-                .any(|stage| stage.name == image)
-                .then_some(image)
-                .or(file.target);
+            let check = "if that is another program, repeat this with --from and the Dockerfile";
+            facts.guess(&source, check, format!("the image {image} of {name} is this project, so the checkout is built in its place"));
+            let stage = file.stages.iter().any(|stage| stage.name == image).then_some(image);
+            better = Some(Dockerfile { target: stage.or(file.target.clone()), ..file.clone() });
             service.retain(|entry| entry.key != "image");
-            service.put_text(&["build", "context"], &file.context);
-            better = Some(file);
+            let up = "../".repeat(service.origin.base.components().count());
+            service.put_text(&["build", "context"], up + &file.context);
         }
-        if let Some(file) = better {
-            facts.took(&file.path, format!("the build of {name}"));
-            let build = file.build();
-            for (key, value) in [("dockerfile", build.dockerfile), ("target", build.target)] {
-                service.put(&["build", key], value.map_or(Content::Null, Content::Text));
-            }
+        let Some(file) = better.or(reader.dockerfile(service)) else { continue };
+        facts.read_files.push(file.path.clone());
+        if reader
+            .dockerfile(service)
+            .is_some_and(|given| (&given.path, &given.target) != (&file.path, &file.target))
+        {
+            facts.guess(&file.path, check::BUILD, format!("it builds {name} for production"));
+            service.put(&["build", "dockerfile"], file.name().map_or(Content::Null, Content::Text));
+            service.put(
+                &["build", "target"],
+                file.target.clone().map_or(Content::Null, Content::Text),
+            );
         }
-        let of_image = reader.dockerfile(service).map(|file| file.stage()).unwrap_or_default();
+
+        let stage = file.stage();
         let given = roles::command_of(service);
-        if meaning::is_for_development(&given)
-            && of_image.has_command()
-            && !meaning::is_for_development(&of_image.command)
+        if is_for_development(&given)
+            && stage.has_command()
+            && !is_for_development(&stage.command)
             && service.peek("ports").is_some()
         {
             service.retain(|entry| !is_one_of(&entry.key, "command entrypoint"));
-            facts.took(&source, format!("left out the development command of {name}"));
-        } else if meaning::is_for_development(if given.is_empty() {
-            &of_image.command
-        } else {
-            &given
-        }) {
+            facts.guess(
+                &source,
+                check::BUILD,
+                format!("the image's command replaces that of {name}, which is for development"),
+            );
+        } else if is_for_development(if given.is_empty() { &stage.command } else { &given }) {
             facts.warn(&source, format!("{name} runs a command for development; change its `boot.command` before you deploy"));
+        }
+
+        for entry in service.peek_mut("environment").map(Node::children_mut).unwrap_or_default() {
+            let value = reader.value(entry, &[]);
+            if !ends_in(&entry.key, "env environment mode module active settings")
+                || !has_word(&value, DEVELOPMENT)
+            {
+                continue;
+            }
+            if let Some(own) = stage.env.get(&entry.key).filter(|own| !has_word(own, DEVELOPMENT)) {
+                facts.took(&file.path, format!("{}={own} in place of {value}", entry.key));
+                entry.put_text(&[], own.replace('$', "$$"));
+            } else if !ends_in(&entry.key, "env environment") {
+                facts.warn(&source, format!("{}={value} of {name} seems to be for development; change it before you deploy", entry.key));
+            }
         }
     }
 }
 
-/// Gives the services that are built like `front` the keys, mode, data and migration of the project.
-pub(super) fn add_facts(
-    root: &mut Node,
-    front: &str,
-    reader: Reader<'_>,
-    secrets: &mut Secrets<'_>,
-    facts: &mut Facts,
-) {
-    let front = &behind(root, front, reader);
-    let find = |root: &Node| root.peek("services")?.peek(front).cloned();
-    let Some(file) = find(root).and_then(|service| reader.dockerfile(&service)) else { return };
-    let stage = file.stage();
-    let mut own = Facts::new(&facts.domains, &Choices::default());
-    let dir = reader.folder.dir.join(&file.context);
-    let folder = &Folder::open(&dir, &[]);
-    own.variables = folder.variables();
-    let platforms = platforms::Platforms::read(folder, &mut own);
-    platforms.add_facts_of_heroku(&mut own);
-    env_files::read(folder, &mut own);
-    frameworks::read(folder, &mut own);
-    file.add_facts(&mut own);
-    frameworks::read_ignored_data(folder, &mut own);
-    let laptop = env_files::values(folder, ".env");
-    // The Compose file says all else.
-    own.env.retain(|name, value| {
-        // The mode in `.env` reaches only an image that has copied that file.
-        let is_read =
-            !laptop.contains_key(name) || stage.env.contains_key(name) || file.copies_everything();
-        let is_wanted = (is_read && meaning::ends_in(name, "env mode debug"))
-            || facts.domains.iter().any(|domain| value.contains(domain));
-        is_wanted && stage.env.get(name) != Some(value)
-    });
-    for service in services_mut(root)
-        .iter_mut()
-        .filter(|service| reader.dockerfile(service).is_some_and(|other| other.path == file.path))
-    {
-        let is_set = |service: &Node, name: &str| {
-            service.children_of("environment").iter().any(|entry| entry.key == name)
-        };
-        for (name, value) in &own.env {
-            // The code takes any other text for true, even the "0" of its own example.
-            let is_only_way_off = value.is_empty() && meaning::ends_in(name, "debug");
-            if !is_set(service, name) || is_only_way_off {
-                service.put_text(&["environment", name], value.replace('$', "$$"));
-                facts.took("the code", name);
-            }
-        }
-        let files = service
-            .children_of("env_file")
-            .iter()
-            .flat_map(Node::texts)
-            .map(|path| env_files::values(reader.folder, path));
-        let in_files: Vec<_> = files.flat_map(BTreeMap::into_keys).collect();
-        for (name, kind) in &own.secrets {
-            if *kind == Secret::Random
-                && !is_set(service, name)
-                && !in_files.contains(name)
-                && !is_set(service, &format!("{name}_FILE"))
-            {
-                secrets.want(name, kind, facts);
-                service.put_text(&["environment", name], reference(name));
-            }
-        }
-        // Its env file would have had the passwords that the other services get.
-        for name in secrets.generated.intersection(&own.variables) {
-            if service.peek("env_file").is_some()
-                && !is_set(service, name)
-                && !in_files.contains(name)
-            {
-                service.put_text(&["environment", name], reference(name));
-            }
-        }
-        add_volumes(service, &own.data, &stage.workdir, reader, facts);
-    }
-    facts.adopt_warnings(own);
-    let commands: Vec<_> = root
-        .children_of("services")
+/// Gives the services that are built like the site's application what the project's other files say.
+pub(super) fn add_facts(root: &mut Node, front: &Front, reader: Reader<'_>, facts: &mut Facts) {
+    let source = root.origin.path.display().to_string();
+    let all = root.children_of("services").to_vec();
+    let server = all
         .iter()
-        .map(roles::command_of)
-        .chain([stage.entrypoint, stage.command])
-        .collect();
-    let line = migration(&file, folder, reader, &with_scripts(reader.folder, &commands.join(" ")));
-    let is_taken = root.children_of("services").iter().any(|service| service.key == RELEASE);
-    if let Some(((source, line), mut job)) = line.zip(find(root))
-        && !is_taken
+        .find(|service| service.key == front.service && reader.role(service) == Role::WebServer);
+    let sites = all.iter().filter(|service| {
+        service.key == front.service
+            || server.is_some_and(|server| {
+                reader.role(service) == Role::Application && roles::depends_on(server, &service.key)
+            })
+    });
+    let Some(main) =
+        sites.min_by_key(|service| (!reader.is_own(service), service.key == front.service))
+    else {
+        return;
+    };
+    // The settings of Django may take any text for true, even the "0" of their own example.
+    let given = main.children_of("environment").iter().map(|entry| entry.key.clone());
+    facts.settled.extend(given.filter(|name| !ends_in(name, "debug")));
+    facts.is_stack = true;
+    facts.is_image = true;
+    facts.has_public_port = main.text_at(&["network_mode"]) == "host";
+
+    facts.has_declared_data = reader
+        .mounts(main)
+        .iter()
+        .any(|(source, _)| !source.is_empty() && reader.folder.below(source).next().is_none());
+    let images = all.iter().map(|service| service.text_at(&["image"]));
+    facts.databases.extend(images.filter_map(|image| Engine::named(base_name(image))));
+
+    platforms::heroku(reader.folder, facts);
+    // The Compose file has all other databases, so none is guessed.
+    facts.provided.extend([Engine::Postgres, Engine::Redis]);
+    let file = reader.dockerfile(main);
+    let mut migration = None;
+    if let Some(file) = &file {
+        let stage = file.stage();
+        let commands: Vec<_> =
+            all.iter().map(roles::command_of).chain([stage.entrypoint, stage.command]).collect();
+        let scripts = with_scripts(reader.folder, &commands.join(" "));
+        file.add_facts(facts);
+        migration = frameworks::read(
+            &reader.folder.inside(file.application()),
+            Some(file),
+            &scripts,
+            facts,
+        );
+    } else {
+        let image = reader.value(main, &["image"]);
+        facts.warn(&source, format!("{} runs the published image {image}, so changes in this folder are not deployed; for those, give it a `build`", main.key));
+        frameworks::trust(&source, frameworks::TRUST_OF_PYTHON, facts);
+    }
+    facts.secrets.retain(|name, _| {
+        !has_variable(main, name) && !has_variable(main, &format!("{name}_FILE"))
+    });
+
+    let workdir = file.as_ref().map(|file| file.stage().workdir).unwrap_or_default();
+    let is_alike = |service: &Node| {
+        service.key == main.key
+            || file
+                .as_ref()
+                .zip(reader.dockerfile(service))
+                .is_some_and(|(own, other)| own.path == other.path)
+    };
+    for service in services_mut(root).iter_mut().filter(|service| is_alike(service)) {
+        add_to(service, &workdir, reader, facts);
+    }
+
+    let job = root.children_of("services").iter().find(|service| service.key == main.key).cloned();
+    if let Some(((source, line), mut job)) =
+        migration.zip(job).filter(|_| all.iter().all(|service| service.key != RELEASE))
     {
-        job.retain(|entry| {
-            is_one_of(
-                &entry.key,
-                "build depends_on env_file environment secrets user volumes working_dir",
-            )
-        });
+        job.retain(|entry| is_one_of(&entry.key, INHERITED));
         job.put_text(&["command"], line);
         // `depends_on` may not wait until the database accepts connections.
         job.put_text(&["restart"], "on-failure:5");
         job.put(&["entrypoint"], Content::List(Vec::new()));
         root.put(&["services", RELEASE], job.content);
-        root.put_text(
-            &["services", front, "depends_on", RELEASE, "condition"],
-            "service_completed_successfully",
-        );
-        facts.took(source, "the migration");
+        let condition = ["services", &main.key, "depends_on", RELEASE, "condition"];
+        root.put_text(&condition, "service_completed_successfully");
+        facts.guess(&source, check::MIGRATION, "the migration");
     }
 }
 
-/// Warns of the files that a web server would publish.
-pub(super) fn check_served_files(root: &Node, reader: Reader<'_>, facts: &mut Facts) {
-    let all = root.children_of("services");
-    for server in all.iter().filter(|service| reader.role(service) == Role::WebServer) {
-        for (source, target) in reader.mounts(server) {
-            let dotenv = Reader::path(server, Path::new(&source).join(".env"));
-            if source.starts_with('.') && reader.folder.is_tracked(&dotenv) {
-                facts.warn(
-                    &dotenv,
-                    format!(
-                        "git tracks it, so {} gets it in {target}; make sure that it is not served",
-                        server.key
-                    ),
-                );
-            }
+/// Adds the variables and the volumes of `facts` that the service lacks.
+fn add_to(service: &mut Node, workdir: &str, reader: Reader<'_>, facts: &Facts) {
+    let plain = facts.env.iter().map(|(name, value)| (name, value.replace('$', "$$")));
+    let secrets =
+        facts.secrets.iter().filter(|(_, kind)| matches!(kind, Secret::Required | Secret::Random));
+    for (name, value) in plain.chain(secrets.map(|(name, _)| (name, reference(name)))) {
+        if !has_variable(service, name) || value.is_empty() {
+            service.put_text(&["environment", name], value);
         }
     }
-}
 
-/// The volumes that would hide a new image's files, each with the service that has that image.
-pub(super) fn built_volumes(root: &Node, reader: Reader<'_>) -> BTreeMap<String, String> {
-    let all = root.children_of("services");
-    let mut built: Vec<_> = all
-        .iter()
-        .filter(|service| service.peek("build").is_some() && reader.role(service) != Role::Store)
-        .filter(|service| service.peek("profiles").is_none())
-        .collect();
-    built.sort_by_key(|service| {
-        (
-            reader.role(service) == Role::WebServer,
-            service.key == RELEASE,
-            restarts::is_worker(service),
-        )
-    });
-    let servers = all.iter().filter(|service| reader.role(service) == Role::WebServer);
-    let served: Vec<_> =
-        servers.flat_map(|server| reader.mounts(server)).map(|(source, _)| source).collect();
-    let mut found = BTreeMap::new();
-    for service in built {
-        let workdir = reader.dockerfile(service).map(|file| file.stage().workdir);
-        for (source, target) in reader.mounts(service) {
-            let is_built = meaning::ends_in(
-                &target,
-                "static staticfiles assets public dist build modules vendor",
-            ) || workdir
-                .as_ref()
-                .is_some_and(|workdir| Path::new(workdir) == Path::new(&target));
-            if is_built || served.contains(&source) {
-                found.entry(source).or_insert_with(|| service.key.clone());
-            }
-        }
-    }
-    found
-}
+    // It has the passwords that the other services get, and the secrets that the user adds.
+    let mut own = service.sibling("", Content::Null);
+    own.put_text(
+        &["path"],
+        "../".repeat(service.origin.base.components().count()) + &facts.secrets_file,
+    );
+    own.put_text(&["required"], "false");
+    service.push("env_file", own.content);
 
-/// The application that the service `front` passes its requests to, or else that service.
-fn behind(root: &Node, front: &str, reader: Reader<'_>) -> String {
-    let all = root.children_of("services");
-    let server =
-        all.iter().find(|service| service.key == front && reader.role(service) == Role::WebServer);
-    let called = server.map(|server| server.children_of("depends_on")).unwrap_or_default();
-    let mut own = all.iter().filter(|service| {
-        service.peek("build").is_some() && reader.role(service) == Role::Application
-    });
-    own.find(|service| called.iter().any(|entry| entry.key == service.key))
-        .map_or(front, |service| &service.key)
-        .to_owned()
-}
-
-fn migration(
-    file: &Dockerfile,
-    folder: &Folder<'_>,
-    reader: Reader<'_>,
-    scripts: &str,
-) -> Option<(&'static str, &'static str)> {
-    const PRESTART: &str = "scripts/prestart.sh";
-    if frameworks::migrates(scripts) {
-        None
-    } else if reader.folder.has(&Path::new(&file.path).with_file_name(PRESTART).to_string_lossy()) {
-        Some((PRESTART, "bash scripts/prestart.sh"))
-    } else if file.copies_everything() {
-        frameworks::migration(folder)
-    } else {
-        None
-    }
-}
-
-/// Adds a volume for each path with data that has none. In development, a mount of the code kept it.
-fn add_volumes(
-    service: &mut Node,
-    data: &[String],
-    workdir: &str,
-    reader: Reader<'_>,
-    facts: &mut Facts,
-) {
+    // In development, a mount of the code kept this data.
     let mut kept = reader.mounts(service);
     kept.retain(|(source, _)| !is_one_of(source, ". ./"));
-    let mut items = service.children_of("volumes").to_vec();
-    for path in
-        data.iter().map(|path| Path::new(workdir).join(path)).filter(|path| path.is_absolute())
-    {
-        if kept
+    for path in facts.data.iter().map(|path| Path::new(workdir).join(path)) {
+        let is_kept = kept
             .iter()
-            .any(|(_, target)| path.starts_with(target) || Path::new(target).starts_with(&path))
-            || path.extension().is_some()
-        {
-            continue;
+            .any(|(_, target)| path.starts_with(target) || Path::new(target).starts_with(&path));
+        if !is_kept && path.is_absolute() && path.extension().is_none() {
+            let path = path.display().to_string();
+            service.push("volumes", Content::Text(format!("{}:{path}", names::valid(&path))));
         }
-        let path = path.display().to_string();
-        facts.took("the code", format!("data in {path}"));
-        items.push(service.sibling("", Content::Text(format!("{}:{path}", names::valid(&path)))));
     }
-    service.put(&["volumes"], Content::List(items));
 }

@@ -1,13 +1,9 @@
 //! The services of a Compose file that a Procfile beside it uses, such as its databases.
 
-use std::{collections::BTreeMap, path::Path};
+use std::path::Path;
 
 use driver_config::parse::source::Source;
-use driver_project::{
-    Folder,
-    outcome::{ImportError, Result},
-    yaml::Node,
-};
+use driver_project::{Folder, outcome::Result, yaml::Node};
 
 use super::roles::{self, Reader, Role};
 use crate::{
@@ -45,15 +41,11 @@ pub(crate) fn split(
     target: Target<'_>,
     processes: &[&str],
 ) -> Result<Split> {
-    let (first, more) =
-        sources.split_first().ok_or_else(|| ImportError::general("no file to import"))?;
-    let mut root = load::load(first, more, directory, variables)?;
+    let mut root = load::load(sources, directory, variables)?;
     let folder = Folder::open(directory, &[]);
     let reader = Reader { folder: &folder, variables };
     let all = root.children_of("services");
-    let is_built = |service: &Node| {
-        service.peek("build").is_some() && reader.role(service) == Role::Application
-    };
+    let is_built = |service: &Node| reader.is_own(service);
     let builds_project = all.iter().any(is_built);
     let mut replaced: Vec<String> = Vec::new();
     for service in all.iter().filter(|service| reader.role(service) != Role::Store) {
@@ -84,7 +76,6 @@ pub(crate) fn split(
             });
         }
     }
-    let imported =
-        convert::write(&root, directory, &[], variables, target, None, &BTreeMap::new())?;
+    let imported = convert::write(&root, directory, &[], variables, target, None)?;
     Ok(Split { imported: Some(imported), services, replaced, builds_project })
 }

@@ -4,7 +4,6 @@ mod application;
 pub(crate) mod backing;
 mod credentials;
 mod front;
-mod restarts;
 mod roles;
 mod stack;
 

@@ -5,13 +5,13 @@ use std::path::Path;
 use driver_project::{
     Engine, Folder,
     dockerfile::Dockerfile,
-    meaning::{has_word, image_name, is_one_of, leading_port},
+    meaning::{base_name, ends_in, has_word, http_port, is_one_of, leading_port},
     yaml::Node,
 };
 
 use crate::variables::Variables;
 
-const STORES: &str = "cassandra clickhouse cockroach couchdb elasticsearch etcd influxdb kafka keydb meilisearch memcached minio mongo mongodb nats neo4j opensearch pgbouncer rabbitmq solr typesense zookeeper";
+const STORES: &str = "cassandra clickhouse cockroach couchdb elasticsearch etcd influxdb kafka keycloak keydb localstack meilisearch memcached minio mongo mongodb nats neo4j opensearch pgbouncer rabbitmq solr typesense zookeeper";
 const TOOLS: &str = "adminer cloudbeaver dozzle mailcatcher maildev mailhog mailpit mongo-express pgadmin pgadmin4 pgweb phpmyadmin portainer portainer-ce redis-commander redisinsight watchtower";
 /// These do only what the gateway does.
 const GATEWAYS: &str = "acme-companion caddy-docker-proxy certbot cloudflared https-portal letsencrypt-nginx-proxy-companion nginx-proxy nginx-proxy-manager swag traefik";
@@ -30,7 +30,7 @@ pub(super) enum Role {
 /// Reads services without marking their keys as used.
 #[derive(Clone, Copy)]
 pub(super) struct Reader<'a> {
-    pub(super) folder: &'a Folder<'a>,
+    pub(super) folder: &'a Folder,
     pub(super) variables: &'a Variables,
 }
 
@@ -62,38 +62,69 @@ impl Reader<'_> {
         let image = self
             .dockerfile(service)
             .map_or_else(|| self.value(service, &["image"]), |file| file.stage().base);
-        image_name(&image).to_owned()
+        base_name(&image).to_owned()
     }
 
     pub(super) fn role(self, service: &Node) -> Role {
         let image = self.image(service);
-        let rows = [(TOOLS, Role::Tool), (GATEWAYS, Role::Gateway), (WEB_SERVERS, Role::WebServer)];
-        let is_store = Engine::named(&image).is_some()
-            || has_word(&image, STORES)
-            || is_one_of(&service.key, "db database postgres mysql redis");
         // A tool may be built on a language's image. It is the project itself if it copies code.
-        if is_one_of(&service.key, TOOLS)
-            && self.dockerfile(service).is_none_or(|file| file.copied.is_empty())
-        {
-            return Role::Tool;
+        let has_code =
+            || self.dockerfile(service).is_some_and(|file| !file.stage().copied.is_empty());
+        match &image {
+            _ if is_one_of(&service.key, TOOLS) && !has_code() => Role::Tool,
+            name if is_one_of(name, TOOLS) => Role::Tool,
+            name if is_one_of(name, GATEWAYS) => Role::Gateway,
+            name if is_one_of(name, WEB_SERVERS) => Role::WebServer,
+            name if Engine::named(name).is_some() || has_word(name, STORES) => Role::Store,
+            _ if is_one_of(&service.key, "db database postgres mysql redis") => Role::Store,
+            _ => Role::Application,
         }
-        let usual = if is_store { Role::Store } else { Role::Application };
-        rows.iter().find(|(names, _)| is_one_of(&image, names)).map_or(usual, |(_, role)| *role)
     }
 
-    /// The TCP ports in the container that `key` lists, each with the whole entry.
-    pub(super) fn ports(self, service: &Node, key: &str) -> Vec<(u16, String)> {
+    /// True for an application that is built from the project.
+    pub(super) fn is_own(self, service: &Node) -> bool {
+        service.peek("build").is_some() && self.role(service) == Role::Application
+    }
+
+    /// The TCP ports in the container that `key` lists, each with whether other machines can reach it.
+    pub(super) fn ports(self, service: &Node, key: &str) -> Vec<(u16, bool)> {
         let mut all = Vec::new();
         for item in service.children_of(key) {
             let whole = self.variables.peek(&item.texts().join(" ")).value();
             let target = if item.is_map() { self.value(item, &["target"]) } else { whole.clone() };
-            if !has_word(&whole, "udp") {
-                all.extend(
-                    target.rsplit(':').next().and_then(leading_port).map(|port| (port, whole)),
-                );
-            }
+            let port = target
+                .rsplit(':')
+                .next()
+                .and_then(leading_port)
+                .filter(|_| !has_word(&whole, "udp"));
+            let is_local =
+                whole.split([':', ' ']).any(|part| is_one_of(part, "127.0.0.1 localhost 1]"));
+            all.extend(port.map(|port| (port, !is_local)));
         }
         all
+    }
+
+    /// The port on which the service seems to serve HTTP.
+    pub(super) fn http_port(self, service: &Node) -> Option<u16> {
+        let listed = |key| {
+            let all = self.ports(service, key);
+            let is_public = all.iter().any(|(_, is_public)| *is_public);
+            let best = all.iter().filter(|(_, reach)| *reach == is_public).map(|(port, _)| *port);
+            http_port(&best.collect::<Vec<_>>())
+        };
+        let of_variable = leading_port(&self.value(service, &["environment", "PORT"]));
+        let declared =
+            self.routed_port(service).or(listed("ports")).or(listed("expose")).or(of_variable);
+        declared.or_else(|| self.dockerfile(service)?.stage().port())
+    }
+
+    /// The port to which Traefik or nginx-proxy sends requests.
+    pub(super) fn routed_port(self, service: &Node) -> Option<u16> {
+        let mut entries =
+            service.children_of("labels").iter().chain(service.children_of("environment"));
+        let entry = entries
+            .find(|entry| has_word(&entry.key, "traefik virtual") && ends_in(&entry.key, "port"))?;
+        leading_port(&self.value(entry, &[]))
     }
 
     /// The source and the target of each mount.
@@ -101,25 +132,26 @@ impl Reader<'_> {
         let mut all = Vec::new();
         for item in service.children_of("volumes") {
             let short = self.value(item, &[]);
-            all.push(match short.split(':').collect::<Vec<_>>()[..] {
-                _ if item.is_map() => {
-                    (self.value(item, &["source"]), self.value(item, &["target"]))
-                }
-                [source, target, ..] => (source.to_owned(), target.to_owned()),
-                _ => (String::new(), short.clone()),
-            });
+            let (source, rest) = short.split_once(':').unwrap_or(("", &short));
+            let short = (source.to_owned(), rest.split(':').next().unwrap_or(rest).to_owned());
+            let long = (self.value(item, &["source"]), self.value(item, &["target"]));
+            all.push(if item.is_map() { long } else { short });
         }
         all
     }
 }
 
 pub(super) fn command_of(service: &Node) -> String {
-    ["entrypoint", "command"]
-        .iter()
-        .filter_map(|key| service.peek(key))
-        .flat_map(Node::texts)
-        .collect::<Vec<_>>()
-        .join(" ")
+    let parts = ["entrypoint", "command"].into_iter().filter_map(|key| service.peek(key));
+    parts.flat_map(Node::texts).collect::<Vec<_>>().join(" ")
+}
+
+pub(super) fn has_variable(service: &Node, name: &str) -> bool {
+    service.children_of("environment").iter().any(|entry| entry.key == name)
+}
+
+pub(super) fn depends_on(service: &Node, other: &str) -> bool {
+    service.children_of("depends_on").iter().any(|entry| entry.key == other)
 }
 
 pub(super) fn services_mut(root: &mut Node) -> &mut [Node] {

@@ -1,0 +1,168 @@
+//! `init --host` merges what a project declares, marks what it guesses, and names what it leaves out.
+
+use crate::{
+    projects::{IMAGE, assert_site},
+    support::{Project, assert_has},
+};
+
+const PUBLISHED: (&str, &str) = (
+    "compose.yaml",
+    "services: {web: {image: acme/front, ports: ['80:3000'], volumes: ['store:/store']}}\nvolumes: {store: }",
+);
+const PROCFILE: (&str, &str) = ("Procfile", "web: serve $PORT");
+
+fn project(files: &[(&str, &str)]) -> Project {
+    let project = Project::new();
+    project.write(files);
+    project
+}
+
+#[test]
+fn a_guess_is_a_comment_with_its_check_and_a_declaration_is_not() {
+    let check = "# Guess: Dockerfile: port 8080; the first `up` names the real port";
+    assert_site(&[("Dockerfile", "FROM a\nCMD serve")], &[check], &["no data is known"]);
+    assert_site(&[IMAGE], &["Dockerfile: the build, port 3000"], &["Guess: Dockerfile"]);
+}
+
+#[test]
+fn volumes_of_compose_survive_whichever_file_builds() {
+    assert_site(&[IMAGE, PUBLISHED], &["store:/store", "shape.build", "is this project"], &[]);
+    let text = project(&[IMAGE, PUBLISHED]).site_from(&["Dockerfile"]).unwrap();
+    assert_has(&text, &["store:/store"]);
+    assert_site(&[IMAGE, PUBLISHED, ("fly.toml", "app = 'a'")], &["store:/store"], &[]);
+    assert_site(&[PROCFILE, PUBLISHED], &["left out, with its data in /store"], &[]);
+}
+
+#[test]
+fn a_published_image_in_place_of_the_checkout_is_named() {
+    assert_site(&[PUBLISHED, ("pom.xml", "")], &["runs the published image acme/front"], &[]);
+}
+
+#[test]
+fn required_variables_of_heroku_survive_beside_compose() {
+    let heroku = ("app.json", r#"{"env": {"MAIL_FROM": {}, "THEME": {"required": false}}}"#);
+    assert_site(&[IMAGE, PUBLISHED, heroku], &["missing: MAIL_FROM;", "env:MAIL_FROM"], &[]);
+}
+
+#[test]
+fn the_mode_of_the_image_wins_and_is_never_changed_at_run_time_only() {
+    let image = ("Dockerfile", "FROM a\nENV DJANGO_SETTINGS_MODULE=a.live\nEXPOSE 80");
+    let compose = "services: {web: {build: ., environment: [DJANGO_SETTINGS_MODULE=a.local]}}";
+    assert_site(&[image, ("compose.yaml", compose)], &["MODULE = \"a.live\""], &["\"a.local"]);
+    assert_site(&[IMAGE, ("compose.yaml", compose)], &["seems to be for development"], &[]);
+
+    let files = [IMAGE, ("manage.py", ""), ("a/settings/production.py", "")];
+    assert_site(&files, &["add `ENV DJANGO_SETTINGS_MODULE=a.settings.production`"], &["MODULE ="]);
+}
+
+#[test]
+fn unused_files_and_keys_are_listed() {
+    let files = [
+        IMAGE,
+        ("fly.toml", "app = 'a'\nvm.size = 'b'\nbuild.buildpacks = ['c']"),
+        ("app.json", r#"{"name": "a", "buildpacks": []}"#),
+        ("render.yaml", "services:\n- type: web"),
+        ("compose.mysql.yaml", ""),
+    ];
+    let wanted = ["keys build.buildpacks vm", "keys buildpacks", "not used, nor render.yaml"];
+    assert_site(&files, &wanted, &[]);
+}
+
+#[test]
+fn a_compose_file_counts_as_an_example_or_in_a_subfolder() {
+    assert_site(
+        &[IMAGE, ("compose.example.yaml", "services:\n  shop: {build: .}")],
+        &["group.shop"],
+        &[],
+    );
+    let nested = ("docker/compose.yaml", "services:\n  shop: {build: ..}");
+    assert_site(&[IMAGE, nested], &["group.shop", "http = 3000"], &[]);
+}
+
+#[test]
+fn requirements_are_read_with_their_includes_and_in_utf_16() {
+    let files = [PROCFILE, ("requirements.txt", "-r a/b.txt"), ("a/b.txt", "psycopg2-binary")];
+    assert_site(&files, &["DATABASE_URL"], &["libpq-dev"]);
+
+    for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+        let project = project(&[PROCFILE]);
+        let text: Vec<_> = "\u{feff}psycopg==3\r\n".encode_utf16().flat_map(bytes).collect();
+        project.write_bytes("requirements.txt", &text);
+        assert_has(&project.site(), &["[group.postgres]"]);
+    }
+}
+
+#[test]
+fn an_application_in_a_subfolder_is_found_or_named() {
+    let project = project(&[
+        ("api/requirements.txt", "flask"),
+        ("api/app.py", "app = Flask(__name__)"),
+        ("admin/package.json", r#"{"scripts": {"start": "node a"}}"#),
+    ]);
+    assert_has(&project.site(), &["boot.source = \"api\"", "gunicorn app:app", "and not admin"]);
+    for from in ["admin/package.json", "admin/"] {
+        assert_has(&project.site_from(&[from]).unwrap(), &["boot.source = \"admin\""]);
+    }
+}
+
+#[test]
+fn an_example_makes_no_secret_mandatory() {
+    let example = (".env.example", "STRIPE_SECRET_KEY=sk_1\nMAIL_PASSWORD=a\nPAGE_SIZE=20");
+    let wanted = ["if you use them: MAIL_PASSWORD, STRIPE_SECRET_KEY", "values for PAGE_SIZE"];
+    assert_site(&[IMAGE, example], &wanted, &["missing", "secret_env"]);
+}
+
+#[test]
+fn resources_of_the_author_are_not_copied() {
+    let fly =
+        ("fly.toml", "[env]\nBACKUP_BUCKET = 'hers'\nHOOK_URL = 'https://hers.test/a'\nA = 'b'");
+    assert_site(&[IMAGE, fly], &["BACKUP_BUCKET is left out", "A = \"b\""], &["hers"]);
+    let compose = "services: {web: {build: ., environment: {S3_BUCKET: hers}}}";
+    assert_site(&[IMAGE, ("compose.yaml", compose)], &["S3_BUCKET: left out"], &["hers"]);
+}
+
+#[test]
+fn a_language_without_a_known_build_is_asked_for_a_dockerfile() {
+    for manifest in ["composer.json", "pom.xml", "mix.exs", "shop.csproj", "api/build.gradle"] {
+        let error = project(&[(manifest, "{}")]).site_from(&[]).unwrap_err();
+        assert_has(error.hint(), &["write a Dockerfile"]);
+    }
+}
+
+#[test]
+fn a_database_that_cannot_be_added_or_found_is_named() {
+    let with = |name| format!(r#"{{"dependencies": {{"{name}": "1"}}}}"#);
+    assert_site(&[PROCFILE, ("package.json", &with("mongoose"))], &["needs MongoDB"], &[]);
+    assert_site(&[PROCFILE, ("package.json", &with("better-sqlite3"))], &["can use SQLite"], &[]);
+    assert_site(&[IMAGE, ("package.json", &with("pg"))], &["no migration is known"], &[]);
+}
+
+#[test]
+fn only_a_container_trusts_the_gateway_from_any_address() {
+    let trust = ["FORWARDED_ALLOW_IPS = \"*\""];
+    assert_site(&[("Dockerfile", "FROM a\nCMD gunicorn -b :80 a")], &trust, &[]);
+    assert_site(&[IMAGE, PUBLISHED, ("requirements.txt", "")], &trust, &[]);
+    assert_site(&[PROCFILE, ("requirements.txt", "")], &[], &trust);
+
+    let exposed = "services: {web: {build: ., network_mode: host}}";
+    assert_site(&[IMAGE, ("requirements.txt", ""), ("compose.yaml", exposed)], &[], &trust);
+}
+
+#[test]
+fn a_last_stage_for_arm_is_not_built() {
+    let image = ("Dockerfile", "FROM a AS app\nCMD serve\nFROM app AS app-arm64");
+    assert_site(&[image], &["target = \"app\""], &[]);
+}
+
+#[test]
+fn uv_provides_the_declared_python() {
+    let rows = [
+        ((".python-version", "3.11.4"), "--python 3.11 .venv"),
+        (("runtime.txt", "python-3.9.1"), "Python 3.9, which uv fetches"),
+        (("pyproject.toml", "[project]\nrequires-python = '>=3.12'"), "--python '>=3.12' .venv"),
+        (("pyproject.toml", "[tool.poetry.dependencies]\npython = '^3.10'"), "--python 3.10 "),
+    ];
+    for (file, wanted) in rows {
+        assert_site(&[PROCFILE, ("requirements.txt", ""), file], &[wanted], &["venv .venv"]);
+    }
+}
