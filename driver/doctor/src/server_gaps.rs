@@ -265,18 +265,21 @@ fn commands(gaps: &[Gap], facts: &Facts<'_>, is_root: bool) -> Vec<String> {
 }
 
 fn start_docker(facts: &Facts<'_>) -> &'static [&'static str] {
+    // Only systemd waits for the socket by itself.
+    const WAIT: &str = "timeout 60 sh -c 'until [ -S /var/run/docker.sock ]; do sleep 1; done'";
+
     if facts.has_only_snap() {
         // The snap creates no group, but gives its socket to one that exists when it starts.
         &[
             "groupadd -f -r docker",
             "[ -e /snap/bin/docker ] || snap enable docker",
             "snap start --enable docker",
-            "timeout 60 sh -c 'until [ -S /var/run/docker.sock ]; do sleep 1; done'",
+            WAIT,
         ]
     } else if facts.has("systemd") {
         &["systemctl enable --now docker"]
     } else {
-        &["service docker start"]
+        &["service docker status || service docker start", WAIT]
     }
 }
 
