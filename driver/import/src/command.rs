@@ -1,47 +1,40 @@
 //! Writes a shell command of a project for a cluster file.
 
 use driver_config::parse::command_line;
-use driver_project::{shell::variables, template::Template};
+use driver_project::{
+    meaning::{base_name, is_one_of, is_usable},
+    shell::variables,
+    template::Template,
+};
 
 use crate::document::Value;
 
 /// The variables that a node has without being given them.
-const PROVIDED: [&str; 10] =
-    ["PATH", "HOME", "LANG", "TZ", "TMPDIR", "USER", "LOGNAME", "PWD", "PORT", "PS"];
+const PROVIDED: &str = "PATH HOME LANG TZ TMPDIR USER LOGNAME PWD PORT PS";
 
 /// The command as a plain string if it needs no shell, or else as an argument of `sh -c`.
 pub(crate) fn written(line: &str) -> Value {
-    wrapped(line, escaped(line))
+    wrapped(line, &escaped(line))
 }
 
 /// The entries of `boot.env` that give a command the variables that it names.
 pub(crate) fn passed_variables(line: &str) -> Vec<(String, Value)> {
-    let names = variables(line)
-        .into_iter()
-        .filter(|name| !PROVIDED.contains(name) && !name.starts_with("LEVELHEAD_"));
-    names.map(|name| (name.to_owned(), Value::passed_through())).collect()
+    let names = variables(line).into_iter().filter(|it| is_usable(it) && !is_one_of(it, PROVIDED));
+    names.map(|name| (name.to_owned(), Value::with("optional", true))).collect()
 }
 
 pub(crate) fn foreman_env() -> Vec<(String, Value)> {
-    vec![
-        ("PORT".to_owned(), Value::text("{port}")),
-        ("PS".to_owned(), Value::text("{group}.{index}")),
-    ]
+    vec![("PORT".to_owned(), "{port}".into()), ("PS".to_owned(), "{group}.{index}".into())]
 }
 
 /// The argument for the development servers of Django and Flask, which do not read PORT.
-pub(crate) fn port_argument(line: &str) -> Option<&'static str> {
+pub(crate) fn port_argument(line: &str) -> &'static str {
     let has =
-        |name: &str| line.split_whitespace().any(|word| word.rsplit('/').next() == Some(name));
-    if !is_plain(line)
-        || (has("runserver")
-            && line.split("runserver").skip(1).any(|rest| rest.contains(char::is_numeric)))
-    {
-        None
-    } else if has("runserver") {
-        Some(" {port}")
-    } else {
-        (has("flask") && has("run")).then_some(" --port {port}")
+        |name: &str| is_plain(line) && line.split_whitespace().any(|it| base_name(it) == name);
+    match line.split_once("runserver") {
+        Some((_, rest)) if has("runserver") && !rest.contains(char::is_numeric) => " {port}",
+        None if has("flask") && has("run") => " --port {port}",
+        Some(_) | None => "",
     }
 }
 
@@ -49,11 +42,8 @@ pub(crate) fn escaped(text: &str) -> String {
     Template::literal(text).written_without_placeholders()
 }
 
-pub(crate) fn wrapped(line: &str, written: String) -> Value {
-    if is_plain(line) {
-        return Value::text(written);
-    }
-    Value::List(vec![Value::text("sh"), Value::text("-c"), Value::text(written)])
+pub(crate) fn wrapped(line: &str, written: &str) -> Value {
+    if is_plain(line) { written.into() } else { Value::list(["sh", "-c", written]) }
 }
 
 fn is_plain(line: &str) -> bool {
@@ -64,9 +54,8 @@ fn is_plain(line: &str) -> bool {
 /// True if the main process is a shell, or starts one, which would not pass a signal on.
 pub(crate) fn is_wrapped(line: &str) -> bool {
     let mut words = line.split_whitespace();
-    let program = words.next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
-    let is_shell = ["sh", "bash", "dash", "zsh"].contains(&program)
+    let program = base_name(words.next().unwrap_or_default());
+    let is_shell = is_one_of(program, "sh bash dash zsh")
         && words.next().is_some_and(|flag| flag.starts_with('-') && flag.contains('c'));
-    program != "exec"
-        && (!is_plain(line) || is_shell || ["npm", "npx", "pnpm", "yarn"].contains(&program))
+    program != "exec" && (!is_plain(line) || is_shell || is_one_of(program, "npm npx pnpm yarn"))
 }

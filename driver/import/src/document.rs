@@ -1,5 +1,6 @@
 //! Writes TOML in the style of the manual: dotted keys, and inline values where they fit a line.
 
+use driver_project::template::Template;
 use reconciler_core::redact::shows;
 
 const LINE_MAX: usize = 100;
@@ -7,6 +8,8 @@ const LINE_MAX: usize = 100;
 /// A TOML value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Value {
+    /// A key with this value is left out.
+    Absent,
     Text(String),
     Number(i64),
     Flag(bool),
@@ -14,11 +17,33 @@ pub(super) enum Value {
     Table(Vec<(String, Value)>),
 }
 
-impl Value {
-    pub(super) fn text(text: impl Into<String>) -> Self {
-        Self::Text(text.into())
-    }
+/// Implements `From` for each type, with the function beside it.
+macro_rules! conversions {
+    ($($from:ty => $convert:expr,)*) => {$(
+        impl From<$from> for Value {
+            fn from(value: $from) -> Self {
+                $convert(value)
+            }
+        }
+    )*};
+}
 
+conversions! {
+    String => Self::Text,
+    &String => |text: &String| Self::Text(text.clone()),
+    &str => |text: &str| Self::Text(text.to_owned()),
+    Template => |text: Template| Self::Text(text.written()),
+    i64 => Self::Number,
+    bool => Self::Flag,
+}
+
+impl<T: Into<Self>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Absent, Into::into)
+    }
+}
+
+impl Value {
     /// A number if `text` is the usual spelling of one, or else a string.
     pub(super) fn scalar(text: impl Into<String>) -> Self {
         let text = text.into();
@@ -26,42 +51,65 @@ impl Value {
         number.map_or(Self::Text(text), Self::Number)
     }
 
-    /// An inline table of those fields that have a value.
-    pub(super) fn fields<const N: usize>(fields: [(&str, Option<Self>); N]) -> Self {
-        let given = fields.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
-        Self::Table(given.collect())
+    /// A list, which is absent if it has no items.
+    pub(super) fn list(items: impl IntoIterator<Item = impl Into<Self>>) -> Self {
+        let items: Vec<_> = items.into_iter().map(Into::into).collect();
+        if items.is_empty() { Self::Absent } else { Self::List(items) }
+    }
+
+    /// An inline table, which is absent as long as none of its entries has a value.
+    pub(super) fn table(
+        entries: impl IntoIterator<Item = (impl AsRef<str>, impl Into<Self>)>,
+    ) -> Self {
+        entries.into_iter().fold(Self::Absent, |table, (key, value)| table.and(key.as_ref(), value))
+    }
+
+    /// Starts an inline table.
+    pub(super) fn with(key: &str, value: impl Into<Self>) -> Self {
+        Self::Absent.and(key, value)
+    }
+
+    /// Adds an entry to an inline table.
+    pub(super) fn and(self, key: &str, value: impl Into<Self>) -> Self {
+        match (self, value.into()) {
+            (table, Self::Absent) => table,
+            (Self::Table(mut entries), value) => {
+                entries.push((key.to_owned(), value));
+                Self::Table(entries)
+            }
+            (_, value) => Self::Table(vec![(key.to_owned(), value)]),
+        }
+    }
+
+    /// The short form of an inline table: the value of its first entry, if it has no other.
+    pub(super) fn or_only_entry(self) -> Self {
+        if let Self::Table(entries) = &self
+            && let [(_, only)] = entries.as_slice()
+        {
+            return only.clone();
+        }
+        self
     }
 
     /// An item of `env_file` that may be missing.
-    pub(super) fn optional_file(path: impl Into<String>) -> Self {
-        Self::fields([("path", Some(Self::text(path))), ("required", Some(Self::Flag(false)))])
+    pub(super) fn optional_file(path: &str) -> Self {
+        Self::with("path", path).and("required", false)
     }
 
     /// An item of `env_file` with a `format`.
-    pub(super) fn env_file(path: impl Into<String>, is_required: bool, format: &str) -> Self {
-        Self::fields([
-            ("path", Some(Self::text(path))),
-            ("format", Some(Self::text(format))),
-            ("required", (!is_required).then_some(Self::Flag(false))),
-        ])
-    }
-
-    /// A value of `env` that passes the variable of the same name, if it is set.
-    pub(super) fn passed_through() -> Self {
-        Self::fields([("optional", Some(Self::Flag(true)))])
+    pub(super) fn env_file(path: &str, is_required: bool, format: &str) -> Self {
+        let required = (!is_required).then_some(false);
+        Self::with("path", path).and("format", format).and("required", required)
     }
 
     /// A probe of the port with that name.
     pub(super) fn tcp_probe(port: &str) -> Self {
-        Self::fields([("tcp", Some(Self::text(port))), ("interval", Some(Self::text("1s")))])
-    }
-
-    pub(super) fn texts(texts: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        Self::List(texts.into_iter().map(Self::text).collect())
+        Self::with("tcp", port).and("interval", "1s")
     }
 
     fn inline(&self) -> String {
         match self {
+            Self::Absent => String::new(),
             Self::Text(text) => quoted(text),
             Self::Number(number) => number.to_string(),
             Self::Flag(flag) => flag.to_string(),
@@ -79,24 +127,18 @@ impl Value {
     /// The lines that set the dotted key `path`.
     fn lines(&self, path: &str) -> Vec<String> {
         let line = format!("{path} = {}", self.inline());
-        let fits = line.len() <= LINE_MAX && !line.contains('\n');
+        let first = line.lines().next().unwrap_or_default();
         match self {
-            // A script brings its own line breaks.
-            Self::List(_)
-                if line.contains('\n')
-                    && line.lines().next().is_some_and(|first| first.len() <= LINE_MAX) =>
-            {
-                vec![line]
-            }
-            Self::List(items) if !fits => {
+            Self::Absent => Vec::new(),
+            // A script in a list brings its own line breaks.
+            Self::List(items) if first.len() > LINE_MAX => {
                 let items = items.iter().map(|item| format!("  {},", item.inline()));
                 [format!("{path} = [")].into_iter().chain(items).chain(["]".to_owned()]).collect()
             }
-            Self::Table(entries) if !fits => {
-                let entry =
-                    |(name, value): &(String, Self)| value.lines(&format!("{path}.{}", key(name)));
-                entries.iter().flat_map(entry).collect()
-            }
+            Self::Table(entries) if line.len() > LINE_MAX || line.contains('\n') => entries
+                .iter()
+                .flat_map(|(name, value)| value.lines(&format!("{path}.{}", key(name))))
+                .collect(),
             Self::Text(_) | Self::Number(_) | Self::Flag(_) | Self::List(_) | Self::Table(_) => {
                 vec![line]
             }
@@ -121,18 +163,15 @@ impl Table {
         Self { lines: vec![format!("[{name}]")] }
     }
 
-    /// Starts a file.
-    pub(super) fn root(run: &str) -> Self {
-        let mut table = Self::default();
-        table.set("version", Value::Number(2));
-        table.set("run", Value::text(run));
-        table
+    /// Sets a dotted key, unless the value is absent.
+    pub(super) fn set(&mut self, path: &str, value: impl Into<Value>) {
+        self.lines.extend(value.into().lines(path));
     }
 
-    /// Sets a dotted key, unless there is no value or it is an empty table.
-    pub(super) fn set(&mut self, path: &str, value: impl Into<Option<Value>>) {
-        let value = value.into().filter(|value| *value != Value::Table(Vec::new()));
-        self.lines.extend(value.iter().flat_map(|value| value.lines(path)));
+    /// Like [`Self::set`], for a chain of calls.
+    pub(super) fn with(mut self, path: &str, value: impl Into<Value>) -> Self {
+        self.set(path, value);
+        self
     }
 
     pub(super) fn comment(&mut self, text: &str) {
@@ -140,15 +179,14 @@ impl Table {
     }
 
     /// Sets a table with one line for each entry. An inline table could not be added to by a line.
-    pub(super) fn set_each(&mut self, path: &str, entries: Vec<(String, Value)>) {
+    pub(super) fn set_each(
+        &mut self,
+        path: &str,
+        entries: impl IntoIterator<Item = (String, Value)>,
+    ) {
         for (name, value) in entries {
             self.set(&format!("{path}.{}", key(&name)), value);
         }
-    }
-
-    /// Sets a dotted key to a list, unless that is empty.
-    pub(super) fn set_list(&mut self, path: &str, items: Vec<Value>) {
-        self.set(path, (!items.is_empty()).then_some(Value::List(items)));
     }
 }
 
@@ -212,7 +250,7 @@ mod tests {
         ];
         for text in texts {
             let mut table = Table::default();
-            table.set("a", Value::Table(vec![(text.to_owned(), Value::text(text))]));
+            table.set("a", Value::with(text, text));
             let written = render([table]);
             assert!(written.chars().all(|c| matches!(c, ' ' | '\n') || shows(c)), "{written}");
             let read: toml::Table = written.parse().unwrap();

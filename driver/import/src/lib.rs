@@ -19,7 +19,6 @@ mod imported;
 mod names;
 mod procfile;
 mod site;
-mod variables;
 mod watch;
 
 pub use deploy::add_databases;

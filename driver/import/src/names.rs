@@ -23,35 +23,35 @@ pub(super) fn valid(name: &str) -> String {
 }
 
 /// Gives each name a distinct valid one. A name that is usable stays as it is.
-pub(super) fn assign<'a>(names: &[&'a str], reserved: &[&str]) -> BTreeMap<&'a str, String> {
+pub(super) fn assign<'a>(
+    names: impl IntoIterator<Item = &'a String>,
+    reserved: &[&str],
+) -> BTreeMap<String, String> {
+    let mut names = Vec::from_iter(names);
     let all: BTreeSet<String> = names.iter().map(|name| valid(name)).collect_tree();
     // `web-1` beside `web` would be the name of a slot.
-    let usable = |name: &str| {
-        let name = valid(name);
-        match name.rsplit_once('-') {
-            Some((group, index)) if all.contains(group) && index.parse::<u32>().is_ok() => {
-                format!("{group}_{index}")
-            }
-            Some(_) | None => name,
+    let usable = |name: &str| match valid(name).rsplit_once('-') {
+        Some((group, index)) if all.contains(group) && index.parse::<u32>().is_ok() => {
+            format!("{group}_{index}")
         }
+        Some(_) | None => valid(name),
     };
-    let mut taken: BTreeSet<String> = reserved.iter().map(|name| (*name).to_owned()).collect_tree();
-    let (kept, changed): (Vec<&str>, Vec<&str>) =
-        names.iter().partition(|name| usable(name) == **name);
+    names.sort_by_key(|name| usable(name) != **name);
+
+    let mut taken = BTreeSet::new();
     let mut assigned = BTreeMap::new();
-    for name in kept.into_iter().chain(changed) {
-        let mut new = usable(name);
-        if !taken.insert(new.clone()) {
-            let stem: String = new.chars().take(STEM_MAX).collect();
-            new = (2..=taken.len() + 2)
-                .map(|n| format!("{stem}_{n}"))
-                .find(|new| !taken.contains(new))
-                .unwrap_or(new);
-            taken.insert(new.clone());
-        }
-        assigned.insert(name, new);
+    for name in names {
+        let new = unused(&usable(name), |new| taken.contains(new) || reserved.contains(&new));
+        taken.insert(new.clone());
+        assigned.insert(name.clone(), new);
     }
     assigned
+}
+
+/// `name`, with a number if it is taken.
+pub(super) fn unused(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let numbered = (2..=u16::MAX).map(|number| format!("{name:.STEM_MAX$}_{number}"));
+    [name.to_owned()].into_iter().chain(numbered).find(|name| !is_taken(name)).unwrap_or_default()
 }
 
 /// A port of this machine, which a second checkout can change without an edit of the file.
@@ -73,8 +73,8 @@ mod tests {
     fn every_name_gets_a_distinct_valid_one() {
         let long = "x".repeat(80);
         let names = ["a.b", "a-b", "web", "web-1", "2fa", "My_App", "é", "host", &long];
-        let assigned = assign(&names, &["host"]);
-        let new: Vec<&str> = names.iter().map(|name| assigned[name].as_str()).collect();
+        let assigned = assign(&names.map(str::to_owned), &["host"]);
+        let new: Vec<&str> = names.iter().map(|name| assigned[*name].as_str()).collect();
         let cut = "x".repeat(STEM_MAX);
         assert_eq!(
             new,

@@ -1,6 +1,6 @@
 //! The hosts and domains that `init` deploys a project to.
 
-use std::{collections::BTreeSet, fmt, net::Ipv6Addr, path::PathBuf};
+use std::{collections::BTreeSet, net::Ipv6Addr, path::PathBuf};
 
 use driver_project::{
     Choices,
@@ -20,6 +20,8 @@ pub struct Target<'a> {
     pub run: Option<&'a RunName>,
     /// Without it, the project runs from its working copy, and each checkout is a run of its own.
     pub site: Option<&'a Site>,
+    /// The Compose profiles to enable.
+    pub profiles: &'a [String],
     /// The files that git tracks in the project, which tell code from data.
     pub tracked: &'a [PathBuf],
     /// False if the Docker Engine has no volume of that name, so that there is nothing to adopt.
@@ -35,6 +37,7 @@ impl Default for Target<'_> {
         Self {
             run: None,
             site: None,
+            profiles: &[],
             tracked: &[],
             may_have_volume: &|_| true,
             separate_volume: &|_| None,
@@ -43,21 +46,13 @@ impl Default for Target<'_> {
     }
 }
 
-impl fmt::Debug for Target<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Target")
-            .field("run", &self.run)
-            .field("site", &self.site)
-            .finish_non_exhaustive()
-    }
-}
-
 impl Target<'_> {
     /// Starts the file. With a `uuid`, every checkout of the project means the same run.
     pub(super) fn root(&self, project: &str) -> Table {
-        let mut root = Table::root(self.run.map_or(project, RunName::as_str));
-        root.set("uuid", self.site.map(|site| Value::text(site.uuid.to_string())));
-        root
+        Table::default()
+            .with("version", 2)
+            .with("run", self.run.map_or(project, RunName::as_str))
+            .with("uuid", self.site.map(|site| site.uuid.to_string()))
     }
 }
 
@@ -75,39 +70,34 @@ pub struct Site {
 
 impl Site {
     /// Checks the addresses of the hosts, and the domains.
-    pub fn new(uuid: Uuid, hosts: &[String], domains: &[String]) -> Result<Self> {
-        let mut named: Vec<(String, String)> = Vec::new();
-        for (number, address) in (1..).zip(hosts) {
-            let host = host_of(address).ok_or_else(|| {
+    pub fn new(uuid: Uuid, addresses: &[String], domains: &[String]) -> Result<Self> {
+        let mut hosts: Vec<(String, String)> = Vec::new();
+        for (number, address) in (1..).zip(addresses) {
+            let Some(host) = host_of(address) else {
                 // The text may hold a password, so it is not repeated.
                 let message = format!("--host number {number} is not an SSH address");
-                ImportError::hinted(message, "write it as USER@HOST or USER@HOST:PORT")
-            })?;
-            if named.iter().any(|(_, known)| known == address) {
                 return Err(ImportError::hinted(
-                    format!("{address} is given twice"),
-                    "remove one --host",
+                    message,
+                    "write it as USER@HOST or USER@HOST:PORT",
                 ));
+            };
+            if hosts.iter().any(|(_, known)| known == address) {
+                let message = format!("{address} is given twice");
+                return Err(ImportError::hinted(message, "remove one --host"));
             }
-            let is_usable =
-                is_word(host, "") && host.len() < 64 && named.iter().all(|it| it.0 != host);
+            let is_new = hosts.iter().all(|(known, _)| known != host);
+            let is_usable = is_word(host, "") && host.len() < 64 && is_new;
             let name = if is_usable { host.to_owned() } else { format!("host_{number}") };
-            named.push((name, address.clone()));
+            hosts.push((name, address.clone()));
         }
+
         let domains: Vec<_> = domains.iter().map(|domain| ascii_domain(domain)).collect();
-        if let Some(bad) =
-            domains.iter().find(|name| !name.split('.').all(|label| is_word(label, "")))
-        {
+        if let Some(bad) = domains.iter().find(|name| !name.split('.').all(|it| is_word(it, ""))) {
             let hint = "write only the name, as in --domain shop.example.com";
             return Err(ImportError::hinted(format!("{bad:?} is not a domain name"), hint));
         }
-        Ok(Self {
-            uuid,
-            hosts: named,
-            domains,
-            choices: Choices::default(),
-            secrets_file: "cluster.env".to_owned(),
-        })
+        let secrets_file = "cluster.env".to_owned();
+        Ok(Self { uuid, hosts, domains, choices: Choices::default(), secrets_file })
     }
 
     pub(super) fn has_hosts(&self) -> bool {
@@ -124,86 +114,69 @@ impl Site {
 
     /// The tables of the provider, the driver, the ingress and the deploys.
     pub(super) fn tables(&self, packages: &BTreeSet<&str>, service_names: bool) -> Vec<Table> {
-        let mut deploy = Table::single("deploy");
-        deploy.set("atomic", Value::Flag(true));
-        deploy.set("strict", Value::Flag(true));
+        let deploy = Table::single("deploy").with("atomic", true).with("strict", true);
         let Some(first) = self.first_host() else { return vec![deploy] };
-        deploy.set("env", Value::text("server"));
-        let entry = |(name, address): &(String, String)| {
-            Value::fields([
-                ("name", Some(Value::text(name))),
-                ("address", Some(Value::text(address))),
-            ])
-        };
-        let mut provider = Table::new("provider", PROVIDER);
-        provider.set("kind", Value::text("ssh"));
-        provider.set_list("hosts", self.hosts.iter().map(entry).collect());
-        provider.set("packages", Value::texts(packages.iter().copied()));
-        provider.set("service_names", service_names.then_some(Value::Flag(true)));
-        let mut driver = Table::single("driver");
-        driver.set("host", first);
-        let mut ingress = Table::single("ingress");
-        ingress.set_list("hosts", self.hosts.iter().map(|(name, _)| Value::text(name)).collect());
-        [provider, driver]
-            .into_iter()
-            .chain(self.has_domains().then_some(ingress))
-            .chain([deploy])
-            .collect()
+
+        let entry =
+            |(name, address): &(String, String)| Value::with("name", name).and("address", address);
+        let provider = Table::new("provider", PROVIDER)
+            .with("kind", "ssh")
+            .with("hosts", Value::list(self.hosts.iter().map(entry)))
+            .with("packages", Value::List(packages.iter().map(|name| (*name).into()).collect()))
+            .with("service_names", service_names.then_some(true));
+        let mut tables = vec![provider, Table::single("driver").with("host", first)];
+        if self.has_domains() {
+            let names = Value::list(self.hosts.iter().map(|(name, _)| name));
+            tables.push(Table::single("ingress").with("hosts", names));
+        }
+        tables.push(deploy.with("env", "server").with("keep_databases", true));
+        tables
     }
 
-    pub(super) fn first_host(&self) -> Option<Value> {
-        self.hosts.first().map(|(name, _)| Value::text(name))
+    pub(super) fn first_host(&self) -> Option<&String> {
+        self.hosts.first().map(|(name, _)| name)
     }
 
     /// Puts a group on the hosts.
     pub(super) fn place(&self, group: &mut Table) {
-        group.set("provider", self.has_hosts().then(|| Value::text(PROVIDER)));
+        group.set("provider", self.has_hosts().then_some(PROVIDER));
     }
 
     /// Gives a group one node for each host.
     pub(super) fn spread(&self, group: &mut Table) {
-        let count = i64::try_from(self.hosts.len()).ok().filter(|count| *count > 1);
-        group.set("count", count.map(Value::Number));
+        group.set("count", i64::try_from(self.hosts.len()).ok().filter(|count| *count > 1));
     }
 
     /// Makes a new node show that it gives more than 5xx. A redirect, a login or a refused `Host` will
     /// do. Readiness stays a matter of the port, so that a slow page takes no node out of service.
     /// Each new node is then watched, and the errors that visitors get can fail its update.
     pub(super) fn guard(&self, group: &mut Table) {
-        group.set("policy.probes.readiness", Value::tcp_probe("http"));
         // With these, it gets as far as a visitor does, past checks of the host and the scheme.
-        let headers = self.domains.first().map(|domain| {
-            let scheme = Some(Value::text("https"));
-            Value::fields([("Host", Some(Value::text(domain))), ("X-Forwarded-Proto", scheme)])
-        });
-        let probe = Value::fields([
-            ("http", Some(Value::text("/"))),
-            ("headers", headers),
-            ("statuses", Some(Value::text("200-499"))),
-            ("interval", Some(Value::text("1s"))),
-            ("failures", Some(Value::Number(100))),
-        ]);
+        let headers = |domain| Value::with("Host", domain).and("X-Forwarded-Proto", "https");
+        let probe = Value::with("http", "/").and("headers", self.domains.first().map(headers));
+        let probe = probe.and("statuses", "200-499").and("interval", "1s").and("failures", 100);
+
+        group.set("policy.probes.readiness", Value::tcp_probe("http"));
         group.comment("100 tries are the most. For a slower start, raise the interval.");
         group.set("policy.probes.startup", probe);
-        group.set("policy.update.observation", self.has_hosts().then(|| Value::text("5s")));
-        group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
+        group.set("policy.update.observation", self.has_hosts().then_some("5s"));
+        group.set("policy.update.max_errors", self.has_domains().then_some("5%"));
     }
 
     /// Lets the visitors of a web server judge an application behind it that has no probe. That server keeps
     /// the old address until the update ends, so the update does not wait for them.
     pub(super) fn judge_behind(&self, group: &mut Table) {
-        group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
-        group.set("policy.update.observation", self.has_domains().then(|| Value::text("0s")));
+        group.set("policy.update.max_errors", self.has_domains().then_some("5%"));
+        group.set("policy.update.observation", self.has_domains().then_some("0s"));
     }
 
     /// The service `web` in front of `group`. It listens on `listen` if there is no domain.
     pub(super) fn service(&self, group: &str, listen: Option<&str>) -> Table {
-        let mut service = Table::new("service", "web");
-        service.set("group", (group != "web").then(|| Value::text(group)));
-        service.set("listen", listen.filter(|_| !self.has_domains()).map(Value::text));
-        service.set_list("domains", self.domains.iter().map(Value::text).collect());
-        service.set("buffer", self.has_domains().then_some(Value::Flag(true)));
-        service
+        Table::new("service", "web")
+            .with("group", (group != "web").then_some(group))
+            .with("listen", listen.filter(|_| !self.has_domains()))
+            .with("domains", Value::list(&self.domains))
+            .with("buffer", self.has_domains().then_some(true))
     }
 }
 

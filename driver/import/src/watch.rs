@@ -8,47 +8,28 @@ use driver_config::parse::source;
 
 use super::document::Value;
 
-/// Each field is a list of words.
-struct Language {
-    programs: &'static str,
-    /// The files that mark a project, and list its dependencies.
-    manifests: &'static str,
-    patterns: &'static str,
-}
-
-static LANGUAGES: [Language; 8] = [
-    Language {
-        programs: "python gunicorn uvicorn hypercorn daphne waitress-serve flask celery rq dramatiq uv poetry pipenv",
-        manifests: "requirements.txt pyproject.toml Pipfile manage.py",
-        patterns: "*.py **/templates/** !venv/",
-    },
-    Language {
-        programs: "node npm npx pnpm yarn bun deno tsx ts-node",
-        manifests: "package.json",
-        patterns: "*.js *.mjs *.cjs *.jsx *.ts *.tsx !dist/ !build/",
-    },
-    Language {
-        programs: "ruby bundle rails rake rackup puma sidekiq",
-        manifests: "Gemfile",
-        patterns: "*.rb *.ru *.rake *.erb !vendor/",
-    },
-    Language { programs: "go", manifests: "go.mod", patterns: "*.go" },
-    Language { programs: "cargo", manifests: "Cargo.toml", patterns: "*.rs !target/" },
-    Language {
-        programs: "php",
-        manifests: "composer.json",
-        patterns: "*.php !vendor/ !storage/ !cache/",
-    },
-    Language {
-        programs: "mix elixir",
-        manifests: "mix.exs",
-        patterns: "*.ex *.exs !deps/ !_build/",
-    },
-    Language {
-        programs: "mvn mvnw gradle gradlew",
-        manifests: "pom.xml build.gradle build.gradle.kts",
-        patterns: "*.java *.kt !target/ !build/",
-    },
+/// For each language: its programs, the files that mark a project, and the patterns of its code.
+const LANGUAGES: [(&str, &str, &str); 8] = [
+    (
+        "python gunicorn uvicorn hypercorn daphne waitress-serve flask celery rq dramatiq uv poetry pipenv",
+        "requirements.txt pyproject.toml Pipfile manage.py",
+        "*.py **/templates/** !venv/",
+    ),
+    (
+        "node npm npx pnpm yarn bun deno tsx ts-node",
+        "package.json",
+        "*.js *.mjs *.cjs *.jsx *.ts *.tsx !dist/ !build/",
+    ),
+    ("ruby bundle rails rake rackup puma sidekiq", "Gemfile", "*.rb *.ru *.rake *.erb !vendor/"),
+    ("go", "go.mod", "*.go"),
+    ("cargo", "Cargo.toml", "*.rs !target/"),
+    ("php", "composer.json", "*.php !vendor/ !storage/ !cache/"),
+    ("mix elixir", "mix.exs", "*.ex *.exs !deps/ !_build/"),
+    (
+        "mvn mvnw gradle gradlew",
+        "pom.xml build.gradle build.gradle.kts",
+        "*.java *.kt !target/ !build/",
+    ),
 ];
 
 /// Programs, flags and settings with which a command loads new code by itself, or runs none.
@@ -70,54 +51,47 @@ pub(super) const DATABASES: &str = "postgres postmaster mysqld mariadbd mongod r
 const SCRIPTS_MAX: usize = 8;
 
 /// The patterns for a line of a Procfile. It has none if it needs no restart to see an edit.
-pub(super) fn of_command(line: &str, directory: &Path) -> Vec<Value> {
+pub(super) fn of_command(line: &str, directory: &Path) -> Value {
     let command = Command::read(line, directory);
     if command.reloads() || command.has(DATABASES) || command.has("pg_ctl docker docker-compose") {
-        return Vec::new();
+        return Value::Absent;
     }
     let is_task = command.has("make just");
-    let languages = LANGUAGES.iter().filter(|language| {
-        command.has(language.programs)
-            || (is_task && language.manifests_in(directory).next().is_some())
+    let languages = LANGUAGES.iter().filter(|(programs, manifests, _)| {
+        command.has(programs) || (is_task && present(manifests, directory).next().is_some())
     });
-    patterns(languages, command.scripts.iter().map(|script| format!("/{script}")))
+    let code = languages.flat_map(|(.., patterns)| patterns.split(' '));
+    in_order(code.chain(command.scripts.iter().map(String::as_str)).collect())
 }
 
 /// The patterns for an image. Its code is a copy, so even a reloader in it needs a new build.
-pub(super) fn of_image(directory: &Path) -> Vec<Value> {
-    let is_used = |language: &&Language| language.manifests_in(directory).next().is_some();
-    let languages: Vec<_> = LANGUAGES.iter().filter(is_used).collect();
-    if languages.is_empty() {
+pub(super) fn of_image(directory: &Path) -> Value {
+    let used = LANGUAGES.iter().filter(|(_, names, _)| present(names, directory).next().is_some());
+    let mut all: Vec<_> = used.clone().flat_map(|(.., patterns)| patterns.split(' ')).collect();
+    if all.is_empty() {
         // The container cannot write to the folder.
-        return vec![Value::text(".")];
+        return Value::list(["."]);
     }
-    let manifests = languages.iter().flat_map(|language| language.manifests_in(directory));
-    let more = ["Dockerfile", "*.sh", "*.html", "*.css"].into_iter().chain(manifests);
-    patterns(languages.iter().copied(), more.map(str::to_owned))
+    all.extend(["Dockerfile", "*.sh", "*.html", "*.css"]);
+    all.extend(used.flat_map(|(_, manifests, _)| present(manifests, directory)));
+    in_order(all)
 }
 
-fn patterns<'a>(
-    languages: impl Iterator<Item = &'a Language>,
-    more: impl Iterator<Item = String>,
-) -> Vec<Value> {
-    let all = languages.flat_map(|language| language.patterns.split(' ')).map(str::to_owned);
-    let mut all: Vec<_> = all.chain(more).collect();
-    // The last match wins.
-    all.sort_by_key(|pattern| pattern.starts_with('!'));
-    all.into_iter().map(Value::Text).collect()
+fn present<'a>(files: &'a str, directory: &Path) -> impl Iterator<Item = &'a str> {
+    files.split(' ').filter(|name| directory.join(name).is_file())
 }
 
-impl Language {
-    fn manifests_in(&self, directory: &Path) -> impl Iterator<Item = &'static str> {
-        self.manifests.split(' ').filter(|name| directory.join(name).is_file())
-    }
+/// The last match wins, so exceptions go to the end.
+fn in_order(mut patterns: Vec<&str>) -> Value {
+    patterns.sort_by_key(|pattern| pattern.starts_with('!'));
+    Value::list(patterns)
 }
 
 /// A command, with the shell scripts and the scripts of `package.json` that it calls.
 #[derive(Default)]
 struct Command {
     words: Vec<String>,
-    /// The project's own executable scripts among them.
+    /// The patterns of the project's own executable scripts among them.
     scripts: Vec<String>,
     /// True if a Python program turns its reloader on in its code.
     starts_reloader: bool,
@@ -133,9 +107,8 @@ impl Command {
         for _ in 0..SCRIPTS_MAX {
             let Some(text) = pending.pop() else { break };
             let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-            let words = lines.flat_map(|line| {
-                line.split(|c: char| c.is_whitespace() || "\"';&|=()".contains(c))
-            });
+            let is_gap = |c: char| c.is_whitespace() || "\"';&|=()".contains(c);
+            let words = lines.flat_map(|line| line.split(is_gap));
             for word in words.filter(|word| !word.is_empty()) {
                 let before = command.words.last().map_or("", String::as_str);
                 let path = word.trim_start_matches("./");
@@ -151,10 +124,10 @@ impl Command {
                     command.starts_reloader |= extension == "py"
                         && (file.contains("debug=True") || file.contains("reload=True"));
                     if extension == "sh" || interpreter.is_some_and(|line| line.ends_with("sh")) {
-                        command.scripts.push(path.to_owned());
+                        command.scripts.push(format!("/{path}"));
                         pending.push(file);
                     } else if let Some(interpreter) = interpreter {
-                        command.scripts.extend(extension.is_empty().then(|| path.to_owned()));
+                        command.scripts.extend(extension.is_empty().then(|| format!("/{path}")));
                         pending.push(interpreter.to_owned());
                     }
                 }

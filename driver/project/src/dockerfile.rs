@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use driver_config::instructions;
+use driver_sections::Build;
 use executor_source::scan::normalized;
 use reconciler_core::tree::CollectTree as _;
 
@@ -105,6 +106,14 @@ impl Dockerfile {
             file.target = best.map(|stage| stage.name.clone());
         }
         file
+    }
+
+    /// The file and the stage that `build` names.
+    pub fn of_build(folder: &Folder, build: &Build) -> Self {
+        let name = build.dockerfile.as_deref().unwrap_or("Dockerfile");
+        let path = normalized(&Path::new(&build.context).join(name)).display().to_string();
+        let parsed = Self::parse(&folder.text(&path));
+        Self { path, context: build.context.clone(), target: build.target.clone(), ..parsed }
     }
 
     pub fn parse(text: &str) -> Self {

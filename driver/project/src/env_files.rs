@@ -113,7 +113,7 @@ pub(crate) fn read_variable(basis: Basis<'_>, name: &str, value: &str, facts: &m
             facts.warn(file, format!("{name} names a hosted database; set your own in {}, or add one with `levelhead init --with {}`", facts.secrets_file, engine.name()));
         }
         facts.need(basis, engine);
-    } else if meaning::is_secret(name, value) || url.is_some_and(|url| !url.password.is_empty()) {
+    } else if meaning::has_password(name, value) {
         let is_ours = meaning::is_own_password(name) && !value.is_empty();
         facts.add_secret(name, if is_ours { Secret::Random } else { secret });
     } else if let Some(own) = meaning::for_production(name, value, &facts.domains) {

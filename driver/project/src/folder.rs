@@ -66,6 +66,10 @@ impl Folder {
         self.files.iter().map(String::as_str).filter(move |file| Path::new(file).starts_with(&path))
     }
 
+    pub fn has_files(&self, path: &str) -> bool {
+        self.below(path).next().is_some()
+    }
+
     /// The files outside tests, examples and documentation.
     pub fn own_files(&self) -> impl Iterator<Item = &str> {
         self.below("").filter(|path| !has_word(Self::parent(path), ASIDE))

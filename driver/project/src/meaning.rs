@@ -39,6 +39,11 @@ pub fn is_secret(name: &str, value: &str) -> bool {
     (is_credential(name) || is_random(name)) && !is_switch && !value.starts_with('/')
 }
 
+/// True for a secret, and for a URL with a password.
+pub fn has_password(name: &str, value: &str) -> bool {
+    is_secret(name, value) || Url::parse(value).is_some_and(|url| !url.password.is_empty())
+}
+
 /// True for a key that nobody else has to know.
 pub fn is_random(name: &str) -> bool {
     let is_key =

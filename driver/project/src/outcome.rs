@@ -6,7 +6,6 @@ use std::{
 };
 
 use driver_config::parse::source::ReadError;
-use executor_secret::variables::EnvFileError;
 use serde::Serialize;
 
 /// A choice that the project leaves open. The first answer was taken.
@@ -57,13 +56,8 @@ impl Note {
     /// A note about a whole file.
     #[doc(hidden)]
     pub fn general(file: &Path, message: impl Into<String>) -> Self {
-        Self {
-            file: file.to_owned(),
-            line: None,
-            key: None,
-            message: message.into(),
-            rank: Rank::Difference,
-        }
+        let message = message.into();
+        Self { file: file.to_owned(), line: None, key: None, message, rank: Rank::Difference }
     }
 
     #[doc(hidden)]
@@ -100,14 +94,6 @@ impl ImportError {
     pub fn at(file: &Path, line: usize, message: impl fmt::Display) -> Self {
         let message = format!("{}:{line}: {message}", file.display());
         Self { message, hint: "fix that line, and try again" }
-    }
-
-    #[doc(hidden)]
-    pub fn env_file(file: &Path, error: &EnvFileError) -> Self {
-        Self {
-            message: format!("{}: {error}", file.display()),
-            hint: "fix the env file, then import again",
-        }
     }
 
     #[doc(hidden)]

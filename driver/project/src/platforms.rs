@@ -1,6 +1,6 @@
 //! Reads the files of Kamal, Fly and Heroku, and lists the keys that it does not use.
 
-use std::{path::PathBuf, rc::Rc};
+use std::rc::Rc;
 
 use serde_json::Value;
 
@@ -219,7 +219,7 @@ pub(crate) fn document(folder: &Folder, file: &str, facts: &mut Facts) -> Value 
         "json" => serde_json::from_str(&content).unwrap_or_else(|error| unreadable(&error)),
         "toml" => toml::from_str(&content).unwrap_or_else(|error| unreadable(&error.message())),
         _ => {
-            let origin = Origin { path: file.into(), base: PathBuf::new(), env_files: Vec::new() };
+            let origin = Origin { path: file.into(), ..Origin::default() };
             match yaml::parse(&without_ruby(&content), &Rc::new(origin), &mut Budget::default()) {
                 Ok(documents) => documents.first().map(json).unwrap_or_default(),
                 Err(error) => unreadable(&error),

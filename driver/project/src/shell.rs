@@ -6,10 +6,15 @@ use reconciler_core::{desired::is_variable_name, tree::CollectTree as _};
 
 /// The upper-case variables that a shell command mentions.
 pub fn variables(command: &str) -> BTreeSet<&str> {
-    let after_dollars = command.split('$').skip(1).map(|text| text.trim_start_matches('{'));
-    let names = after_dollars
-        .filter_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
-    names.filter(|name| is_variable_name(name) && !name.contains(char::is_lowercase)).collect_tree()
+    names_after_dollars(command).filter(|name| !name.contains(char::is_lowercase)).collect_tree()
+}
+
+pub fn names_after_dollars(text: &str) -> impl Iterator<Item = &str> {
+    let after_dollars = text.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
+    let is_end = |c: char| !c.is_ascii_alphanumeric() && c != '_';
+    after_dollars
+        .filter_map(move |rest| rest.split(is_end).next())
+        .filter(|name| is_variable_name(name))
 }
 
 /// The port that a command names itself, as in `-p 3000`, `PORT=3000` or `0.0.0.0:8000`, and its place.

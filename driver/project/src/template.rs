@@ -28,13 +28,11 @@ pub struct Variable {
 impl Variable {
     /// The text that Compose would put in its place now.
     pub fn value(&self) -> String {
-        let found = self
-            .found
-            .as_ref()
-            .filter(|found| !(self.operator.starts_with(':') && found.is_empty()));
+        let empty_is_unset = self.operator.starts_with(':');
+        let found = self.found.as_deref().filter(|found| !(empty_is_unset && found.is_empty()));
         match (self.operator.trim_start_matches(':'), found) {
             ("-", None) | ("+", Some(_)) => self.argument.value(),
-            (_, found) => found.map(ToString::to_string).unwrap_or_default(),
+            (_, found) => found.unwrap_or_default().to_owned(),
         }
     }
 
@@ -99,27 +97,22 @@ impl Template {
     fn parse_variable(rest: &mut &str, values: Lookup<'_>, depth: usize) -> Option<Variable> {
         let braced = rest.strip_prefix('{');
         let text = braced.unwrap_or(rest);
-        let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-        let (name, after) = text.split_at(end.unwrap_or(text.len()));
+        let after = text.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+        let name = text.strip_suffix(after)?;
         if !reconciler_core::desired::is_variable_name(name) || depth >= DEPTH_MAX {
             return None;
         }
-        let operator =
-            braced.and_then(|_| OPERATORS.into_iter().find(|operator| after.starts_with(operator)));
-        *rest = &after[operator.map_or(0, str::len)..];
+
+        let operator = braced.and(OPERATORS.into_iter().find(|sign| after.starts_with(sign)));
+        let operator = operator.unwrap_or_default();
+        *rest = after.strip_prefix(operator)?;
         let mut argument = Self::default();
-        if operator.is_some() {
+        if !operator.is_empty() {
             argument = Self::parse_part(rest, values, depth + 1)?;
         } else if braced.is_some() {
             *rest = rest.strip_prefix('}')?;
         }
-        let found = values(name);
-        Some(Variable {
-            name: name.to_owned(),
-            operator: operator.unwrap_or_default(),
-            argument,
-            found,
-        })
+        Some(Variable { name: name.to_owned(), operator, argument, found: values(name) })
     }
 
     /// The most bytes that the variables can add.
@@ -131,6 +124,11 @@ impl Template {
 
     pub fn variables(&self) -> &[Variable] {
         &self.variables
+    }
+
+    /// True if it has a variable without which Compose does not start.
+    pub fn is_mandatory(&self) -> bool {
+        self.variables.iter().any(|variable| variable.operator.ends_with('?'))
     }
 
     pub fn as_literal(&self) -> Option<&str> {
@@ -145,14 +143,12 @@ impl Template {
     /// Joins the literal parts and the variables, each converted by its function.
     pub fn render(
         &self,
-        literal: impl Fn(&str) -> String,
+        text: impl Fn(&str) -> String,
         variable: impl Fn(&Variable) -> String,
     ) -> String {
         let mut variables = self.variables.iter().map(variable);
-        self.masked
-            .split(MARK)
-            .map(|part| literal(part) + &variables.next().unwrap_or_default())
-            .collect()
+        let parts = self.masked.split(MARK);
+        parts.map(|part| text(part) + &variables.next().unwrap_or_default()).collect()
     }
 
     /// The text that Compose would use now.
@@ -181,10 +177,8 @@ impl Template {
     pub fn resolve(&self, chosen: impl Fn(&Variable) -> bool) -> Self {
         let masked =
             self.render(str::to_owned, |it| if chosen(it) { it.value() } else { MARK.to_string() });
-        Self {
-            masked,
-            variables: self.variables.iter().filter(|it| !chosen(it)).cloned().collect(),
-        }
+        let variables = self.variables.iter().filter(|it| !chosen(it)).cloned().collect();
+        Self { masked, variables }
     }
 
     /// Like [`Self::resolve`], also for the variables in defaults.

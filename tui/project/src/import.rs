@@ -48,9 +48,10 @@ pub fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) -> Outcom
     // The result has no `uuid`, and any will do for checking it.
     inputs.uuid = Some(Uuid::from_bytes([1; 16]));
     let volumes = EngineVolumes::default();
-    let local = Target { may_have_volume: &|name| volumes.may_have(name), ..Target::default() };
-    let imported = driver_import::import_for(&files, &args.profiles, &inputs, local)
-        .map_err(|error| invalid(&error))?;
+    let may_have_volume = &|name: &str| volumes.may_have(name);
+    let local = Target { profiles: &args.profiles, may_have_volume, ..Target::default() };
+    let imported =
+        driver_import::import_for(&files, &inputs, local).map_err(|error| invalid(&error))?;
     let target = imported.directory.join(TARGET);
     let problems =
         driver_config::resolve(&Source::new(&target, &imported.text), &inputs, catalogue).err();
@@ -107,6 +108,7 @@ pub(crate) fn start(
     let target = Target {
         run,
         site,
+        profiles: &[],
         tracked: &tracked,
         may_have_volume: &may_adopt,
         separate_volume: &separate,

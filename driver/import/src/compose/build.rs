@@ -1,275 +1,310 @@
 //! The keys `image` and `build`. A build that `shape.build` cannot express becomes a shell command.
 
+use driver_config::BaseImages;
 use driver_project::{
-    meaning::is_credential,
-    outcome::{Rank, Result},
+    meaning::{is_credential, is_one_of},
+    outcome::Rank,
     template::{Template, Variable},
-    yaml::Node,
+    yaml::{Node, Variables},
 };
 use driver_sections::Build;
 
-use super::{
-    bases,
-    bases::Built,
-    project::{Project, Service, rebased},
-};
-use crate::{
-    document::{Table, Value},
-    variables::Variables,
-};
+use super::project::{Project, Service};
+use crate::document::{Table, Value};
 
-/// The keys of `build` with one value, a list or a mapping, and their options of `docker build`.
-const VALUES: [(&str, &str); 3] =
-    [("target", "--target"), ("network", "--network"), ("shm_size", "--shm-size")];
-const LISTS: [(&str, &str); 5] = [
+/// The keys of `build` with one value or a list, and their options of `docker build`.
+const OPTIONS: [(&str, &str); 8] = [
+    ("target", "--target"),
+    ("network", "--network"),
+    ("shm_size", "--shm-size"),
     ("tags", "-t"),
     ("cache_from", "--cache-from"),
     ("cache_to", "--cache-to"),
     ("extra_hosts", "--add-host"),
     ("ssh", "--ssh"),
 ];
-const MAPS: [(&str, &str); 2] = [("args", "--build-arg"), ("labels", "--label")];
 
-/// The image of one service.
-pub(super) enum Image {
-    Named(Template),
-    /// The value of `shape.build`.
-    Built(Value),
+/// A service with `build`.
+struct Built<'a> {
+    service: &'a Service<'a>,
+    node: &'a Node,
+    /// Its context, from the project's directory.
+    context: Template,
+    /// Its settings, with the current values of the variables.
+    settings: Build,
+    /// The images that its Dockerfile starts from.
+    uses: BaseImages,
+    /// The name that Compose gives its image.
+    name: Template,
+    /// The positions of the services that it is built from.
+    bases: Vec<usize>,
+    /// The value of `shape.build`. `None` if it needs a command.
+    shape: Option<Value>,
 }
 
-impl Image {
-    pub(super) const fn is_built(&self) -> bool {
-        matches!(self, Self::Built(_))
-    }
+/// The builds of a project, in the order of the file.
+pub(super) struct Images<'a>(Vec<Built<'a>>);
 
-    pub(super) fn write(&self, table: &mut Table) {
-        match self {
-            Self::Named(name) => table.set("shape.image", Value::text(name.written())),
-            Self::Built(settings) => table.set("shape.build", settings.clone()),
-        }
-    }
-}
+impl<'a> Images<'a> {
+    pub(super) fn read(project: &'a Project<'a>) -> Self {
+        let all = project.services.iter().filter_map(|service| Built::read(project, service));
+        let mut all: Vec<_> = all.collect();
 
-pub(super) struct Images {
-    /// In the order of the project's services.
-    pub(super) of_services: Vec<Image>,
-    /// The build that makes each of those.
-    pub(super) builds: Vec<Option<Build>>,
-    /// The commands for the enabled services without `shape.build`, each after those of its bases.
-    pub(super) commands: Vec<String>,
-}
-
-impl Images {
-    pub(super) fn read(project: &Project<'_>) -> Result<Self> {
-        let all = bases::read(project)?;
-        let mut values =
-            all.iter().map(|built| settings(project, built)).collect::<Result<Vec<_>>>()?;
-        // A command runs before `up`, so its bases need commands too.
-        let by_command = bases::with_bases(&all, (0..all.len()).filter(|at| values[*at].is_none()));
-        for at in &by_command {
-            values[*at] = None;
-        }
-        let mut of_services = Vec::new();
-        let mut builds = Vec::new();
-        let mut enabled = Vec::new();
-        for service in &project.services {
-            let (name, builder) = image_of(project, &all, service)?;
-            let value = builder.and_then(|at| values[at].clone());
-            of_services.push(value.map_or(Image::Named(name), Image::Built));
-            builds.push(builder.map(|at| all[at].settings.clone()));
-            if service.count != Some(Value::Number(0)) {
-                enabled.extend(builder);
+        for base in 0..all.len() {
+            let service = all[base].service.node;
+            // Version 1 of Compose joins the names with an underscore.
+            let legacy = format!("{}_{}", project.name, service.key);
+            if !service.has("image") && all.iter().any(|user| user.uses.contains(&legacy)) {
+                all[base].name = Template::literal(legacy);
             }
+
+            let tags = all[base].node.children_of("tags").iter().map(|tag| tag.template().value());
+            let mut names: Vec<_> = tags.chain([all[base].name.value()]).collect();
+            // A Dockerfile may start from the published image that its own result then hides.
+            names.retain(|name| !all[base].uses.contains(name));
+            let mut is_base = false;
+            for user in all.iter_mut().filter(|user| user.service.node.key != service.key) {
+                if names.iter().any(|name| user.uses.contains(name))
+                    || user.contexts_of(service).next().is_some()
+                {
+                    user.bases.push(base);
+                    is_base = true;
+                }
+            }
+            all[base].shape = all[base].shape(is_base);
         }
-        let needed = bases::with_bases(&all, enabled.into_iter());
+
+        // A command runs before `up`, so its bases need commands too.
+        let mut images = Self(all);
+        for at in images.with_bases(|built| built.shape.is_none()) {
+            images.0[at].shape = None;
+        }
+        images
+    }
+
+    /// The build that makes the image of `service`.
+    fn builder(&self, service: &Service<'_>) -> Option<&Built<'a>> {
+        let untagged = |name: Template| name.value().trim_end_matches(":latest").to_owned();
+        self.0.iter().find(|built| built.service.group == service.group).or_else(|| {
+            let wanted = untagged(service.node.get("image")?.template());
+            self.0.iter().find(|built| untagged(built.name.clone()) == wanted)
+        })
+    }
+
+    pub(super) fn settings(&self, service: &Service<'_>) -> Option<&Build> {
+        self.builder(service).map(|built| &built.settings)
+    }
+
+    pub(super) fn has_shape(&self, service: &Service<'_>) -> bool {
+        self.builder(service).is_some_and(|built| built.shape.is_some())
+    }
+
+    /// Writes `shape.build` or `shape.image`.
+    pub(super) fn write(&self, service: &Service<'_>, table: &mut Table) {
+        let node = service.node;
+        match (self.builder(service), node.get("image")) {
+            (Some(Built { shape: Some(shape), .. }), _) => table.set("shape.build", shape.clone()),
+            (Some(built), _) if node.get("build").is_some() => {
+                table.set("shape.image", built.name.clone())
+            }
+            (_, Some(image)) => table.set("shape.image", image.template()),
+            (_, None) => node.fail(format!("the service `{}` needs `image` or `build`", node.key)),
+        }
+    }
+
+    /// The commands for the enabled services without `shape.build`, each after those of its bases.
+    pub(super) fn commands(&self, project: &Project<'_>) -> Vec<String> {
+        let enabled = project.services.iter().filter(|service| service.is_enabled());
+        let used: Vec<_> =
+            enabled.filter_map(|one| Some(&self.builder(one)?.service.group)).collect();
+        let needed = self.with_bases(|built| used.contains(&&built.service.group));
+
         let mut commands = Vec::new();
-        for at in by_command {
-            let command = command(project, &all, &all[at])?;
+        for at in self.with_bases(|built| built.shape.is_none()) {
+            let command = self.0[at].command(project, &self.0);
             if !needed.contains(&at) {
-                all[at].build.note(format!("before the group gets a node, run: {command}"));
+                self.0[at].node.note(format!("before the group gets a node, run: {command}"));
             } else if !commands.contains(&command) {
                 commands.push(command);
             }
         }
-        for (built, value) in all.iter().zip(&values) {
-            if value.is_some()
-                && !built.is_base
-                && let Some(image) = built.service.node.peek("image")
-            {
-                image.note_as(Rank::Harmless, "the image is named after its id; `tag` in `shape.build` gives it this name too");
+        commands
+    }
+
+    /// The positions of the `wanted` builds and all that they are built from, each after its bases.
+    fn with_bases(&self, wanted: impl Fn(&Built<'_>) -> bool) -> Vec<usize> {
+        fn visit(all: &[Built<'_>], at: usize, seen: &mut [bool], order: &mut Vec<usize>) {
+            if !std::mem::replace(&mut seen[at], true) {
+                all[at].bases.iter().for_each(|base| visit(all, *base, seen, order));
+                order.push(at);
             }
         }
-        Ok(Self { of_services, builds, commands })
-    }
-}
 
-/// The name of a service's image, and the position of the service that builds it.
-fn image_of(
-    project: &Project<'_>,
-    all: &[Built<'_>],
-    service: &Service<'_>,
-) -> Result<(Template, Option<usize>)> {
-    if let Some(own) = all.iter().position(|built| built.service.group == service.group) {
-        return Ok((all[own].name.clone(), Some(own)));
-    }
-    let node = service.node;
-    let missing = || node.error(format!("the service `{}` needs `image` or `build`", node.key));
-    let name = project.variables.template(node.get("image").ok_or_else(missing)?)?;
-    let untagged = |name: &Template| name.value().trim_end_matches(":latest").to_owned();
-    let wanted = untagged(&name);
-    Ok((name, all.iter().position(|built| untagged(&built.name) == wanted)))
-}
-
-fn command(project: &Project<'_>, all: &[Built<'_>], built: &Built<'_>) -> Result<String> {
-    let variables = project.variables;
-    let mut words = vec![format!("docker build -t {}", word(&built.name, variables))];
-    if let Some(platform) = variables.setting(built.service.node.get("platform"))? {
-        words.push(format!("--platform {}", word(&platform, variables)));
-    }
-    for (entry, name) in bases::service_contexts(built.build) {
-        let Some(base) = all.iter().find(|other| other.service.node.key == name) else { continue };
-        built.build.entries_of("additional_contexts")?;
-        entry.accept();
-        let context = base.name.edit(|image| format!("{}=docker-image://{image}", entry.key));
-        words.push(format!("--build-context {}", word(&context, variables)));
-    }
-    options(built.build, variables, &mut words)?;
-    locate(project, built.build, &mut words)?;
-    Ok(words.join(" "))
-}
-
-/// The value of `shape.build`. `None` for a key that it lacks, a remote context, or an argument that
-/// only a shell can pass.
-fn settings(project: &Project<'_>, service: &Built<'_>) -> Result<Option<Value>> {
-    let variables = project.variables;
-    let build = service.build;
-    let keys = ["context", "dockerfile", "target", "args"];
-    let is_known = |entry: &Node| keys.contains(&entry.key.as_str()) || entry.key.starts_with("x-");
-    if !build.children().iter().all(is_known) {
-        return Ok(None);
-    }
-    let context =
-        variables.setting(build.get("context"))?.unwrap_or_else(|| Template::literal("."));
-    if is_remote(&context.value()) || context.value().starts_with('~') {
-        return Ok(None);
-    }
-    let context = Value::text(rebased(&context, build.peek("context").unwrap_or(build)).written());
-    let mut args = Vec::new();
-    for entry in build.entries_of("args")? {
-        let Ok(text) = entry.text() else { return Ok(None) };
-        let value = variables.parse(text, entry)?;
-        if value.variables().iter().any(|it| is_credential(&it.name)) || entry.key.contains('$') {
-            return Ok(None);
+        let mut seen = vec![false; self.0.len()];
+        let mut order = Vec::new();
+        for at in (0..self.0.len()).filter(|at| wanted(&self.0[*at])) {
+            visit(&self.0, at, &mut seen, &mut order);
         }
-        entry.accept();
-        args.push((entry.key.clone(), Value::text(value.written())));
+        order
     }
-    let text =
-        |key| Result::Ok(variables.setting(build.get(key))?.map(|it| Value::text(it.written())));
-    let (dockerfile, target) = (text("dockerfile")?, text("target")?);
-    let args = (!args.is_empty()).then_some(Value::Table(args));
-    let tag = service.is_base.then(|| Value::text(service.name.written()));
-    if dockerfile.is_none() && target.is_none() && args.is_none() && tag.is_none() {
-        return Ok(Some(context));
+}
+
+impl<'a> Built<'a> {
+    fn read(project: &Project<'_>, service: &'a Service<'a>) -> Option<Self> {
+        let node = service.node.get("build")?.as_map();
+        let usual = format!("{}-{}", project.name, service.group).to_lowercase();
+        let words = usual.split('-').map(|word| word.trim_matches('_'));
+        let usual = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+        let name = service.node.setting_of("image").unwrap_or(Template::literal(usual));
+
+        let mut context = node.setting_of("context").unwrap_or(Template::literal("."));
+        if !is_remote(&context.value()) {
+            context = node.peek("context").unwrap_or(node).rebased(&context);
+        }
+        let text = |key| Some(node.setting_of(key)?.value()).filter(|value| !value.is_empty());
+        let mut settings = Build { context: context.value(), ..Build::default() };
+        settings.dockerfile = text("dockerfile");
+        settings.target = text("target");
+        for entry in node.entries_of("args") {
+            let given = (!entry.is_null()).then(|| entry.template().value());
+            let value = given.or(project.variables.get(&entry.key).as_deref().map(str::to_owned));
+            settings.args.extend(value.map(|value| (entry.key.clone(), value)));
+        }
+
+        let uses = match text("dockerfile_inline") {
+            Some(inline) => BaseImages::in_text(&inline, &settings),
+            None => BaseImages::of(&settings, project.directory),
+        };
+        Some(Self { service, node, context, settings, uses, name, bases: Vec::new(), shape: None })
     }
-    let context = ("context", Some(context));
-    Ok(Some(Value::fields([
-        context,
-        ("dockerfile", dockerfile),
-        ("target", target),
-        ("args", args),
-        ("tag", tag),
-    ])))
+
+    /// Its `additional_contexts` that are the image of `service`.
+    fn contexts_of(&self, service: &Node) -> impl Iterator<Item = &Node> {
+        let entries = self.node.children_of("additional_contexts").iter();
+        entries.filter(|entry| entry.text_at(&[]).strip_prefix("service:") == Some(&service.key))
+    }
+
+    /// `None` for a key that `shape.build` lacks, a remote context, or an argument that only a shell can pass.
+    fn shape(&self, is_base: bool) -> Option<Value> {
+        let is_known =
+            |key: &str| is_one_of(key, "context dockerfile target args") || key.starts_with("x-");
+        let is_local = !is_remote(&self.context.value()) && !self.context.value().starts_with('~');
+        if !is_local || !self.node.children().iter().all(|entry| is_known(&entry.key)) {
+            return None;
+        }
+
+        let mut args = Value::Absent;
+        for entry in self.node.entries_of("args") {
+            let value = entry.parse(entry.peek_text()?);
+            if value.variables().iter().any(|it| is_credential(&it.name)) || entry.key.contains('$')
+            {
+                return None;
+            }
+            args = args.and(&entry.key, value);
+        }
+
+        if !is_base && let Some(image) = self.service.node.peek("image") {
+            image.note_as(
+                Rank::Harmless,
+                "the image is named after its id; `tag` in `shape.build` gives it this name too",
+            );
+        }
+        let all = Value::with("context", self.context.clone())
+            .and("dockerfile", self.node.setting_of("dockerfile"))
+            .and("target", self.node.setting_of("target"))
+            .and("args", args)
+            .and("tag", is_base.then(|| self.name.clone()));
+        Some(all.or_only_entry())
+    }
+
+    fn command(&self, project: &Project<'_>, all: &[Built<'_>]) -> String {
+        let node = self.node;
+        let mut options = vec![("-t", self.name.clone())];
+        options.extend(self.service.node.setting_of("platform").map(|name| ("--platform", name)));
+        for base in all {
+            for entry in self.contexts_of(base.service.node) {
+                node.entries_of("additional_contexts");
+                entry.accept();
+                let context =
+                    base.name.edit(|image| format!("{}=docker-image://{image}", entry.key));
+                options.push(("--build-context", context));
+            }
+        }
+        for (key, option) in
+            OPTIONS.iter().filter(|(key, _)| !node.peek(key).is_some_and(Node::is_map))
+        {
+            let values = node.one_or_more(key).iter().filter_map(Node::setting);
+            options.extend(values.map(|value| (*option, value)));
+        }
+        for (key, option) in [("args", "--build-arg"), ("labels", "--label")] {
+            options.extend(node.entries_of(key).iter().map(|entry| (option, assignment(entry))));
+        }
+
+        let mut words = vec!["docker build".to_owned()];
+        for (option, value) in &options {
+            words.push(format!("{option} {}", word(value, project.variables)));
+        }
+        for (key, option) in [("no_cache", "--no-cache"), ("pull", "--pull")] {
+            words.extend((node.flag_of(key) == Some(true)).then(|| option.to_owned()));
+        }
+        self.locate(project, &mut words);
+        words.join(" ")
+    }
+
+    /// Adds the Dockerfile and the context, as paths from the current directory.
+    fn locate(&self, project: &Project<'_>, words: &mut Vec<String>) {
+        let word = |text: &Template| word(text, project.variables);
+        let value = self.context.value();
+        let directory = project.directory.to_string_lossy();
+        let context = self.context.edit(|path| match (&*directory, path) {
+            _ if is_remote(&value) || value.starts_with(['/', '~']) => path.to_owned(),
+            ("", _) if path.starts_with('-') => format!("./{path}"),
+            ("", _) => path.to_owned(),
+            (_, "." | "./") => directory.to_string(),
+            _ => format!("{directory}/{}", path.trim_start_matches("./")),
+        });
+
+        if let Some(inline) = self.node.get("dockerfile_inline") {
+            let lines: Vec<_> =
+                inline.text().lines().map(|line| word(&inline.parse(line))).collect();
+            words.insert(0, format!("printf '%s\\n' {} |", lines.join(" ")));
+            words.push("-f -".to_owned());
+        } else if let Some(file) = self.node.setting_of("dockerfile") {
+            // Compose looks for the Dockerfile in the context, and `docker` in the current directory.
+            let is_whole = is_remote(&value)
+                || file.value().starts_with('/')
+                || context.as_literal() == Some(".");
+            let within = word(&context.edit(|path| format!("{}/", path.trim_end_matches('/'))));
+            words.push(format!("-f {}{}", if is_whole { "" } else { &within }, word(&file)));
+        }
+        words.push(word(&context));
+    }
+}
+
+/// `NAME=VALUE` for an argument or a label.
+fn assignment(entry: &Node) -> Template {
+    let variables = &entry.origin.variables;
+    let key = &entry.key;
+    entry.accept();
+    // Without a value, `docker` reads the variable of that name, but not from `.env`.
+    let value = entry.parse(&match entry.is_null() {
+        true if variables.is_from_file(key) => format!("{key}=${key}"),
+        true => key.clone(),
+        false => format!("{key}={}", entry.text()),
+    });
+
+    for Variable { name, .. } in value.variables() {
+        if variables.is_from_file(name) && is_credential(name) {
+            entry.note(format!(
+                "export {name} before you build, because the command does not read `.env`"
+            ));
+        }
+    }
+    value
 }
 
 fn is_remote(context: &str) -> bool {
     context.contains("://") || context.starts_with("git@") || context.starts_with("github.com/")
-}
-
-fn options(build: &Node, variables: &Variables, words: &mut Vec<String>) -> Result<()> {
-    let mut add = |option: &str, value: String| words.push(format!("{option} {value}"));
-    for (key, option) in VALUES {
-        if let Some(value) = variables.setting(build.get(key))? {
-            add(option, word(&value, variables));
-        }
-    }
-    for (key, option) in LISTS {
-        for item in build.get(key).filter(|list| !list.is_map()).map_or(Ok(&[][..]), Node::items)? {
-            add(option, word(&variables.template(item)?, variables));
-        }
-    }
-    for (key, option) in MAPS {
-        for entry in build.entries_of(key)? {
-            entry.accept();
-            // Without a value, `docker` reads the variable of that name, but not from `.env`.
-            let text = match entry.text() {
-                Ok(value) => format!("{}={value}", entry.key),
-                Err(_) if entry.is_null() && variables.is_from_file(&entry.key) => {
-                    format!("{0}=${0}", entry.key)
-                }
-                Err(_) if entry.is_null() => entry.key.clone(),
-                Err(error) => return Err(error),
-            };
-            let value = variables.parse(&text, entry)?;
-            for hidden in value
-                .variables()
-                .iter()
-                .filter(|it| variables.is_from_file(&it.name) && is_credential(&it.name))
-            {
-                entry.note(format!(
-                    "export {} before you build, because the command does not read `.env`",
-                    hidden.name
-                ));
-            }
-            add(option, word(&value, variables));
-        }
-    }
-    for (key, option) in [("no_cache", "--no-cache"), ("pull", "--pull")] {
-        if variables.flag(build.get(key))? == Some(true) {
-            words.push(option.to_owned());
-        }
-    }
-    Ok(())
-}
-
-/// Adds the Dockerfile and the context, as paths from the current directory.
-fn locate(project: &Project<'_>, build: &Node, words: &mut Vec<String>) -> Result<()> {
-    let variables = project.variables;
-    let context =
-        variables.setting(build.get("context"))?.unwrap_or_else(|| Template::literal("."));
-    let value = context.value();
-    let is_remote = is_remote(&value);
-    let directory = project.directory.to_string_lossy();
-    let context = if is_remote || value.starts_with(['/', '~']) {
-        context
-    } else {
-        rebased(&context, build.peek("context").unwrap_or(build)).edit(|path| {
-            match (&*directory, path) {
-                ("", _) if path.starts_with('-') => format!("./{path}"),
-                ("", _) => path.to_owned(),
-                (_, "." | "./") => directory.to_string(),
-                _ => format!("{directory}/{}", path.trim_start_matches("./")),
-            }
-        })
-    };
-    if let Some(inline) = build.get("dockerfile_inline") {
-        let lines: Vec<String> = inline
-            .text()?
-            .lines()
-            .map(|line| Ok(word(&variables.parse(line, inline)?, variables)))
-            .collect::<Result<_>>()?;
-        words.insert(0, format!("printf '%s\\n' {} |", lines.join(" ")));
-        words.push("-f -".to_owned());
-    } else if let Some(file) = variables.setting(build.get("dockerfile"))? {
-        // Compose looks for the Dockerfile in the context, and `docker` in the current directory.
-        let is_whole =
-            is_remote || file.value().starts_with('/') || context.as_literal() == Some(".");
-        let within =
-            word(&context.edit(|path| format!("{}/", path.trim_end_matches('/'))), variables);
-        words.push(format!("-f {}{}", if is_whole { "" } else { &within }, word(&file, variables)));
-    }
-    words.push(word(&context, variables));
-    Ok(())
 }
 
 /// Quotes one word for a shell, which expands the variables.
@@ -277,30 +312,6 @@ fn word(template: &Template, variables: &Variables) -> String {
     let quoted =
         template.render(quote, |variable| format!("\"{}\"", expansion(variable, variables)));
     if quoted.is_empty() { "''".to_owned() } else { quoted }
-}
-
-fn quote(text: &str) -> String {
-    if let Some(rest) = text.strip_prefix("~/") {
-        return format!("~/{}", quote(rest));
-    }
-    if text.chars().all(|c| c.is_ascii_alphanumeric() || "_-+=./:,@".contains(c)) {
-        return text.to_owned();
-    }
-    // A command is printed on one line, so a line break is left to `printf`.
-    if text.contains(char::is_control) {
-        let escape = |c: char| {
-            if c.is_ascii_control() || c == '\\' {
-                format!("\\0{:03o}", u32::from(c))
-            } else {
-                c.to_string()
-            }
-        };
-        return format!(
-            "\"$(printf %b {})\"",
-            shell_words::quote(&text.chars().map(escape).collect::<String>())
-        );
-    }
-    format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 /// A variable as it is written between double quotes. A value from `.env` becomes its default.
@@ -316,4 +327,24 @@ fn expansion(variable: &Variable, variables: &Variables) -> String {
     }
     let argument = variable.argument.render(escape, |inner| expansion(inner, variables));
     format!("${{{name}{}{argument}}}", variable.operator)
+}
+
+fn quote(text: &str) -> String {
+    if let Some(rest) = text.strip_prefix("~/") {
+        return format!("~/{}", quote(rest));
+    }
+    if text.chars().all(|c| c.is_ascii_alphanumeric() || "_-+=./:,@".contains(c)) {
+        return text.to_owned();
+    }
+    if !text.contains(char::is_control) {
+        return format!("'{}'", text.replace('\'', "'\\''"));
+    }
+
+    // A command is printed on one line, so a line break is left to `printf`.
+    let escape = |c: char| match c {
+        '\0'..' ' | '\x7f' | '\\' => format!("\\0{:03o}", u32::from(c)),
+        _ => c.to_string(),
+    };
+    let escaped: String = text.chars().map(escape).collect();
+    format!("\"$(printf %b {})\"", shell_words::quote(&escaped))
 }

@@ -1,136 +1,110 @@
 //! The keys that hold commands: `entrypoint`, `command` and `healthcheck`.
 
-use std::collections::BTreeSet;
-
 use driver_config::parse::command_line;
 use driver_project::{
     meaning::is_credential,
-    outcome::Result,
     template::{Template, Variable},
     yaml::Node,
 };
-use reconciler_core::tree::CollectTree as _;
 
-use crate::{
-    document::{Table, Value},
-    variables::{Variables, resolved},
-};
+use crate::document::{Table, Value};
 
-pub(super) fn write(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {
-    if let Some(entrypoint) = service.get("entrypoint") {
-        match command(entrypoint, variables)? {
-            None if service.get("command").is_none() => {
-                entrypoint.skip("without `boot.command`, the image's ENTRYPOINT always runs; set that key and `boot.entrypoint = []`");
-            }
-            // As a string, the program `true` would be read as the switch.
-            Some(Value::Text(program)) if program.parse::<bool>().is_ok() => {
-                table.set_list("boot.entrypoint", vec![Value::Text(program)]);
-            }
-            words => table.set("boot.entrypoint", words.unwrap_or(Value::List(Vec::new()))),
+pub(super) fn write(service: &Node, table: &mut Table) {
+    let has_command = service.get("command").is_some();
+    if let Some(node) = service.get("entrypoint") {
+        let words = command(node);
+        if words == "true".into() || words == "false".into() {
+            // As a string, that program would be read as the switch.
+            table.set("boot.entrypoint", Value::list([words]));
+        } else if words != Value::Absent {
+            table.set("boot.entrypoint", words);
+        } else if has_command {
+            table.set("boot.entrypoint", Value::List(Vec::new()));
+        } else {
+            node.skip("without `boot.command`, the image's ENTRYPOINT always runs; set that key and `boot.entrypoint = []`");
         }
     }
+
     if let Some(node) = service.get("command") {
-        let command = command(node, variables)?;
-        if command.is_none() && service.get("entrypoint").is_none() {
+        let words = command(node);
+        if words == Value::Absent && service.get("entrypoint").is_none() {
             node.note("not imported: it is empty, so the image's command is used");
         }
-        table.set("boot.command", command);
+        table.set("boot.command", words);
     }
-    if let Some(check) = service.section(&["healthcheck"])? {
-        table.set("boot.healthcheck", healthcheck(check, variables)?);
-    }
-    Ok(())
+    table.set("boot.healthcheck", service.get("healthcheck").map(healthcheck));
 }
 
-/// Returns `None` for an empty command. A string stays one if a config file splits it the same way.
-fn command(node: &Node, variables: &Variables) -> Result<Option<Value>> {
+/// Absent for an empty command. A string stays one if a config file splits it the same way.
+fn command(node: &Node) -> Value {
     if !node.is_text() {
-        let words =
-            arguments(node.items().or(Err(node.wrong_type("a string or a list")))?, variables)?;
-        let is_empty = words.iter().all(|word| *word == Value::text(""));
-        return Ok((!is_empty).then_some(Value::List(words)));
+        let items = node.must_be(node.is_list(), "a string or a list").children();
+        let words: Vec<_> = items.iter().map(argument).collect();
+        return if words.iter().all(String::is_empty) { Value::Absent } else { Value::list(words) };
     }
-    let line = variables.template(node)?;
+    let line = node.template();
+    let Some(words) = line.words() else {
+        node.fail(format!("`{}` has an unclosed quote", node.key));
+        return Value::Absent;
+    };
+
     // Compose splits after it has filled the variables, and a config file before.
-    let split = |line: &Template| {
-        line.words().ok_or_else(|| node.error(format!("`{}` has an unclosed quote", node.key)))
+    let split = |text: String| Template::literal(text).words().unwrap_or_default();
+    let is_same =
+        words.iter().map(Template::value).eq(split(line.value()).iter().map(Template::value));
+    let changes_words = |it: &Variable| {
+        let is_word = split(it.value()) == [Template::literal(it.value())];
+        !is_word
+            && (!it.value().is_empty() || words.iter().any(|word| word.as_variable() == Some(it)))
     };
-    let now = Template::literal(line.value()).words().unwrap_or_default();
-    let same = split(&line)?.iter().map(Template::value).eq(now.iter().map(Template::value));
-    let is_word = |it: &Variable| {
-        Template::literal(it.value())
-            .words()
-            .is_some_and(|words| words == [Template::literal(it.value())])
-    };
-    let stands_alone: BTreeSet<String> = split(&line)?
-        .iter()
-        .filter_map(|word| Some(word.as_variable()?.name.clone()))
-        .collect_tree();
-    let changes_words =
-        |it: &Variable| !is_word(it) && (!it.value().is_empty() || stands_alone.contains(&it.name));
-    let line = resolved(&line, node, |it| {
-        !same && changes_words(it) && !is_credential(&it.name) && !it.operator.ends_with('?')
+    let line = node.fill_some(&line, |it| {
+        !is_same && changes_words(it) && !is_credential(&it.name) && !it.operator.ends_with('?')
     });
-    let words: Vec<String> =
-        split(&line)?.iter().map(Template::written_without_placeholders).collect();
+
+    let Some(words) = line.words() else {
+        node.fail(format!("a variable in `{}` has an unclosed quote", node.key));
+        return Value::Absent;
+    };
+    let words: Vec<_> = words.iter().map(Template::written_without_placeholders).collect();
     let text = line.edit(|text| text.trim().to_owned()).written_without_placeholders();
-    Ok(if words.is_empty() {
-        None
-    } else if command_line::split(&text, true).is_ok_and(|read| read == words) {
-        Some(Value::Text(text))
-    } else {
-        Some(Value::List(words.into_iter().map(Value::Text).collect()))
-    })
+    let is_plain = command_line::split(&text, true).is_ok_and(|read| read == words);
+    if is_plain && !words.is_empty() { text.into() } else { Value::list(words) }
 }
 
-fn arguments(items: &[Node], variables: &Variables) -> Result<Vec<Value>> {
-    items
-        .iter()
-        .map(|item| Ok(Value::Text(variables.template(item)?.written_without_placeholders())))
-        .collect()
+fn argument(node: &Node) -> String {
+    node.template().written_without_placeholders()
 }
 
-fn healthcheck(check: &Node, variables: &Variables) -> Result<Value> {
-    let test = check.get("test");
-    let first = test.and_then(|test| test.children().first());
-    let kind = first.map(|first| variables.fixed(first)).transpose()?;
-    if variables.flag(check.get("disable"))? == Some(true) || kind.as_deref() == Some("NONE") {
+fn healthcheck(check: &Node) -> Value {
+    let test = check.as_map().one_or_more("test");
+    let is_script = check.peek("test").is_some_and(Node::is_text);
+    let kind = test.first().filter(|_| !is_script).map(Node::fixed);
+    if check.flag_of("disable") == Some(true) || kind.as_deref() == Some("NONE") {
         check.accept();
-        return Ok(Value::text("none"));
+        return "none".into();
     }
-    let command = match test {
-        Some(test) if test.is_text() => {
-            Some(Value::Text(variables.template(test)?.written_without_placeholders()))
+
+    let mut all = Value::Absent;
+    match (kind.as_deref(), test) {
+        (None, _) => all = all.and("command", test.first().map(argument)),
+        (Some("CMD"), [_, words @ ..]) => {
+            all = all.and("command", Value::list(words.iter().map(argument)))
         }
-        Some(test) => match (kind.as_deref(), test.items()?) {
-            (Some("CMD"), [_, rest @ ..]) => Some(Value::List(arguments(rest, variables)?)),
-            (Some("CMD-SHELL"), [_, script, ignored @ ..]) => {
-                for item in ignored {
-                    item.skip("the shell runs only the first string after CMD-SHELL");
-                }
-                Some(Value::Text(variables.template(script)?.written_without_placeholders()))
+        (Some("CMD-SHELL"), [_, script, ignored @ ..]) => {
+            for item in ignored {
+                item.skip("the shell runs only the first string after CMD-SHELL");
             }
-            (None, _) => None,
-            (Some(_), _) => {
-                return Err(
-                    test.error("`test` must be NONE, or CMD or CMD-SHELL followed by a command")
-                );
-            }
-        },
-        None => None,
-    };
-    let setting = |key| -> Result<Option<Value>> {
+            all = all.and("command", argument(script));
+        }
+        _ => check
+            .require("test")
+            .fail("`test` must be NONE, or CMD or CMD-SHELL followed by a command"),
+    }
+
+    for key in ["interval", "timeout", "retries", "start_period"] {
         // To the engine, zero means the default.
-        let value = variables
-            .setting(check.get(key))?
-            .filter(|value| !matches!(value.as_literal(), Some("0" | "0s")));
-        Ok(value.map(|value| Value::scalar(value.written())))
-    };
-    Ok(Value::fields([
-        ("command", command),
-        ("interval", setting("interval")?),
-        ("timeout", setting("timeout")?),
-        ("retries", setting("retries")?),
-        ("start_period", setting("start_period")?),
-    ]))
+        let value = check.setting_of(key).map(|value| value.written());
+        all = all.and(key, value.filter(|value| value != "0" && value != "0s").map(Value::scalar));
+    }
+    all
 }

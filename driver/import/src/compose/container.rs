@@ -1,256 +1,190 @@
 //! Resource limits, labels, and the container settings that map one to one.
 
-use driver_project::{
-    outcome::{Rank, Result},
-    template::Template,
-    yaml::Node,
-};
-use executor_secret::credential::{self, has_token, is_credential_variable};
+use driver_project::{template::Template, yaml::Node};
 
-use crate::{
-    document::{Table, Value},
-    variables::{Variables, resolved},
-};
+use crate::document::{Table, Value};
 
 const MIB: u64 = 1 << 20;
-const TEXTS: [&str; 4] = ["user", "hostname", "stop_signal", "runtime"];
-const FLAGS: [&str; 4] = ["privileged", "read_only", "init", "tty"];
-const LISTS: [&str; 5] = ["cap_add", "cap_drop", "dns", "security_opt", "group_add"];
 
 /// Writes the keys of `shape` other than the image.
-pub(super) fn shape(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {
-    table.set("shape.platform", text(service.get("platform"), variables)?);
-    let limits = service.section(&["deploy", "resources", "limits"])?;
-    let limit =
-        |key, legacy| limits.and_then(|limits| limits.get(key)).or_else(|| service.get(legacy));
-    if let Some(node) = limit("cpus", "cpus") {
-        table.set("shape.cpus", cpus(node, variables)?);
-    }
-    table.set("shape.memory", size(limit("memory", "mem_limit"), variables)?);
-    table.set("shape.gpus", gpus(service, variables)?);
+pub(super) fn shape(service: &Node, table: &mut Table) {
+    let limit = |key, old| {
+        service.get_at(&["deploy", "resources", "limits", key]).or_else(|| service.get(old))
+    };
+    table.set("shape.platform", service.setting_of("platform"));
+    table.set("shape.cpus", limit("cpus", "cpus").and_then(cpus));
+    table.set("shape.memory", limit("memory", "mem_limit").and_then(size));
+    table.set("shape.gpus", gpus(service));
+
     let mut labels = Vec::new();
-    for entry in service.entries_of("labels")? {
-        let name = key(entry, variables)?;
-        let value =
-            if entry.is_null() { Template::default() } else { variables.template(entry)? };
+    for entry in service.entries_of("labels") {
+        let name = entry.fixed_key();
+        let value = if entry.is_null() { Template::default() } else { entry.template() };
+        let is_plain = name.chars().all(|c| c.is_ascii_graphic() && c != '=');
         entry.accept();
         if name.starts_with("levelhead") {
             entry.skip("Levelhead sets the `levelhead*` labels itself");
-        } else if !(1..=255).contains(&name.len())
-            || !name.chars().all(|c| c.is_ascii_graphic() && c != '=')
-        {
+        } else if !(1..=255).contains(&name.len()) || !is_plain {
             entry.skip("a label's name has 1 to 255 ASCII characters, without spaces or `=`");
         } else if labels.iter().all(|(known, _)| *known != name) {
-            note_credentials(&value, entry);
-            labels.push((name, Value::Text(value.written())));
+            labels.push((name, value));
         }
     }
-    table.set("shape.labels", Value::Table(labels));
-    Ok(())
+    table.set("shape.labels", Value::table(labels));
 }
 
 /// Writes the container settings in `boot`.
-pub(super) fn boot(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {
-    let workdir = variables.setting(service.get("working_dir"))?;
-    table.set("boot.workdir", workdir.map(|path| Value::Text(path.written_without_placeholders())));
-    for key in TEXTS {
-        table.set(&format!("boot.{key}"), text(service.get(key), variables)?);
+pub(super) fn boot(service: &Node, table: &mut Table) {
+    let workdir = service.setting_of("working_dir");
+    table.set("boot.workdir", workdir.map(|path| path.written_without_placeholders()));
+    for key in ["user", "hostname", "stop_signal", "runtime"] {
+        table.set(&format!("boot.{key}"), service.setting_of(key));
     }
-    for key in FLAGS {
-        let value = match variables.setting(service.get(key))? {
-            Some(flag) if flag.as_literal().is_none() => Some(Value::Text(flag.written())),
-            Some(_) => variables.flag(service.get(key))?.filter(|on| *on).map(Value::Flag),
-            None => None,
-        };
-        table.set(&format!("boot.{key}"), value);
-    }
-    if variables.flag(service.get("stdin_open"))? == Some(true) {
-        table.set("boot.stdin", Value::text("open"));
-    }
-    for key in LISTS {
-        let items = service
-            .items_of(key)?
-            .iter()
-            .filter_map(|item| text(Some(item), variables).transpose());
-        table.set_list(&format!("boot.{key}"), items.collect::<Result<_>>()?);
-    }
-    table.set_list("boot.devices", devices(service, variables)?);
-    table.set_list("boot.extra_hosts", extra_hosts(service, variables)?);
-    table.set("boot.shm_size", size(service.get("shm_size"), variables)?);
-    for section in ["sysctls", "ulimits"] {
-        let number =
-            |node| -> Result<Value> { Ok(Value::scalar(variables.template(node)?.written())) };
-        let mut entries = Vec::new();
-        for entry in service.entries_of(section)? {
-            let value = if entry.is_map() && section == "ulimits" {
-                Value::fields([
-                    ("soft", Some(number(entry.require("soft")?)?)),
-                    ("hard", Some(number(entry.require("hard")?)?)),
-                ])
-            } else {
-                number(entry)?
-            };
-            entries.push((key(entry, variables)?, value));
-        }
-        table.set(&format!("boot.{section}"), Value::Table(entries));
-    }
-    Ok(())
-}
-
-/// Writes `boot.logging`, also from the keys of the first format.
-pub(super) fn logging(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {
-    let logging = service.section(&["logging"])?;
-    let field =
-        |key, old| logging.and_then(|logging| logging.get(key)).or_else(|| service.get(old));
-    let mut options = Vec::new();
-    for entry in field("options", "log_opt").map_or(Ok(&[][..]), Node::entries)? {
-        entry.accept();
-        let value = text(Some(entry).filter(|entry| !entry.is_null()), variables)?;
-        options.extend(value.map(|value| (entry.key.clone(), value)));
-    }
-    let options = (!options.is_empty()).then_some(Value::Table(options));
-    let driver = text(field("driver", "log_driver"), variables)?;
-    table.set("boot.logging", Value::fields([("driver", driver), ("options", options)]));
-    Ok(())
-}
-
-/// Says which variables of a label or config are stored as references.
-pub(super) fn note_credentials(value: &Template, node: &Node) {
-    for variable in value.variables() {
-        let found = variable.found.as_deref().unwrap_or_default();
-        let is_hidden = is_credential_variable(&variable.name, found)
-            || has_token(found)
-            || !credential::find(found, &mut ["", ""]).is_empty();
-        if is_hidden && !found.is_empty() {
-            let name = &variable.name;
-            node.note_as(
-                Rank::Harmless,
-                format!("{name} is a credential, so only the container gets its value"),
-            );
+    for key in ["privileged", "read_only", "init", "tty"] {
+        match service.setting_of(key).filter(|flag| flag.as_literal().is_none()) {
+            Some(variable) => table.set(&format!("boot.{key}"), variable),
+            None => table.set(&format!("boot.{key}"), service.flag_of(key).filter(|on| *on)),
         }
     }
+    table.set("boot.stdin", (service.flag_of("stdin_open") == Some(true)).then_some("open"));
+
+    for key in ["cap_add", "cap_drop", "dns", "security_opt", "group_add"] {
+        let items = service.items_of(key).iter().filter_map(Node::setting);
+        table.set(&format!("boot.{key}"), Value::list(items));
+    }
+    table.set("boot.devices", Value::list(devices(service)));
+    let hosts = service.items_of("extra_hosts").iter().filter_map(extra_host);
+    table.set("boot.extra_hosts", Value::list(hosts));
+    table.set("boot.shm_size", service.get("shm_size").and_then(size));
+
+    let sysctls = service.entries_of("sysctls").iter();
+    table
+        .set("boot.sysctls", Value::table(sysctls.map(|entry| (entry.fixed_key(), number(entry)))));
+    let ulimits = service.entries_of("ulimits").iter();
+    table
+        .set("boot.ulimits", Value::table(ulimits.map(|entry| (entry.fixed_key(), ulimit(entry)))));
+    table.set("boot.logging", logging(service));
 }
 
-/// The key of an entry. A config file fills variables only in values.
-pub(super) fn key(entry: &Node, variables: &Variables) -> Result<String> {
-    Ok(resolved(&variables.parse(&entry.key, entry)?, entry, |_| true).value())
+fn number(node: &Node) -> Value {
+    Value::scalar(node.template().written())
 }
 
-fn text(node: Option<&Node>, variables: &Variables) -> Result<Option<Value>> {
-    Ok(variables.setting(node)?.map(|text| Value::Text(text.written())))
+fn ulimit(entry: &Node) -> Value {
+    if !entry.is_map() {
+        return number(entry);
+    }
+    Value::table(["soft", "hard"].map(|key| (key, number(entry.require(key)))))
 }
 
-fn cpus(node: &Node, variables: &Variables) -> Result<Option<Value>> {
-    let Some(cpus) = variables.setting(Some(node))? else { return Ok(None) };
+/// Also reads the keys of the first format.
+fn logging(service: &Node) -> Value {
+    let field = |key, old| service.get_at(&["logging", key]).or_else(|| service.get(old));
+    let mut options = Value::Absent;
+    if let Some(given) = field("options", "log_opt") {
+        let entries = given.as_map().children().iter();
+        options = Value::table(entries.map(|entry| (&entry.key, given.setting_of(&entry.key))));
+    }
+    Value::with("driver", field("driver", "log_driver").and_then(Node::setting))
+        .and("options", options)
+}
+
+fn cpus(node: &Node) -> Option<Value> {
+    let cpus = node.setting()?;
     let number = cpus.value().parse::<f64>().ok();
     if number.is_some_and(|number| number <= 0.0) {
         node.skip("0 means no limit, which is the default");
-        return Ok(None);
+        return None;
     }
-    match (cpus.as_literal(), number) {
-        (Some(_), Some(number)) => {
-            let rounded = format!("{:.3}", number.max(0.001));
-            if rounded.parse() != Ok(number) {
-                node.note("rounded to three decimals");
-            }
-            Ok(Some(Value::scalar(rounded.trim_end_matches('0').trim_end_matches('.'))))
-        }
-        (Some(_), None) => Err(node.wrong_type("a number")),
-        (None, _) => Ok(Some(Value::Text(cpus.written()))),
+    if cpus.as_literal().is_none() {
+        return Some(cpus.into());
     }
+
+    node.must_be(number.is_some(), "a number");
+    let rounded = format!("{:.3}", number?.max(0.001));
+    if rounded.parse().ok() != number {
+        node.note("rounded to three decimals");
+    }
+    Some(Value::scalar(rounded.trim_end_matches('0').trim_end_matches('.')))
 }
 
-/// Reads a size. Compose counts a number without a unit in bytes.
-pub(super) fn size(node: Option<&Node>, variables: &Variables) -> Result<Option<Value>> {
-    let (Some(node), Some(size)) = (node, variables.setting(node)?) else { return Ok(None) };
-    Ok(size_of(&size, node))
+pub(super) fn size(node: &Node) -> Option<String> {
+    size_of(&node.setting()?, node)
 }
 
-pub(super) fn size_of(size: &Template, node: &Node) -> Option<Value> {
+/// Compose counts a number without a unit in bytes.
+pub(super) fn size_of(size: &Template, node: &Node) -> Option<String> {
     let Ok(bytes) = size.value().trim_end_matches(['b', 'B']).parse::<i64>() else {
-        return Some(Value::Text(size.written()));
+        return Some(size.written());
     };
-    let Some(bytes) = u64::try_from(bytes).ok().filter(|bytes| *bytes > 0) else {
+    let Ok(bytes @ 1..) = u64::try_from(bytes) else {
         node.note("not imported: this size selects the default");
         return None;
     };
-    resolved(size, node, |_| true);
+
+    node.fill(size);
     if bytes % MIB != 0 {
         node.note("rounded up to whole MiB");
     }
-    Some(Value::Text(format!("{}M", bytes.div_ceil(MIB))))
+    Some(format!("{}M", bytes.div_ceil(MIB)))
 }
 
 /// The number of GPUs, if the service asks for a number of them and not for particular ones.
-fn gpus(service: &Node, variables: &Variables) -> Result<Option<Value>> {
-    let reserved = service.section(&["deploy", "resources", "reservations"])?;
-    let list =
-        reserved.and_then(|reserved| reserved.get("devices")).or_else(|| service.get("gpus"));
-    let Some((list, [request])) = list.map(|list| (list, list.children())) else { return Ok(None) };
-    let Some(count) = request.peek("count") else { return Ok(None) };
-    let count = variables.template(count)?;
-    if count.value().parse::<u32>().is_err() {
-        return Ok(None);
-    }
-    list.items()?;
-    for key in ["driver", "capabilities"] {
-        let Some(node) = request.get(key) else { continue };
-        let words = if node.is_text() { std::slice::from_ref(node) } else { node.items()? };
-        for word in words {
-            if !matches!(word.text()?, "nvidia" | "gpu") {
-                word.skip("the engine's GPU driver is used, unless `gpu_driver` is set in [provider.docker]");
-            }
+fn gpus(service: &Node) -> Option<Value> {
+    let reserved = service.get_at(&["deploy", "resources", "reservations", "devices"]);
+    let list = reserved.or_else(|| service.get("gpus"))?;
+    let [request] = list.children() else { return None };
+    let count = request.peek("count")?.template();
+    count.value().parse::<u32>().ok()?;
+
+    list.items();
+    for word in ["driver", "capabilities"].iter().flat_map(|key| request.one_or_more(key)) {
+        if !matches!(word.text(), "nvidia" | "gpu") {
+            word.skip(
+                "the engine's GPU driver is used, unless `gpu_driver` is set in [provider.docker]",
+            );
         }
     }
-    Ok(Some(Value::scalar(count.written())))
+    Some(Value::scalar(count.written()))
 }
 
 /// A later device replaces an earlier one at the same path in the container.
-fn devices(service: &Node, variables: &Variables) -> Result<Vec<Value>> {
-    let target = |device: &Value| {
-        let Value::Text(text) = device else { return None };
-        text.split(':').take(2).filter(|part| part.starts_with('/')).last().map(str::to_owned)
-    };
-    let mut all: Vec<Value> = Vec::new();
-    for item in service.items_of("devices")? {
-        let Some(device) = device(item, variables)? else { continue };
-        all.retain(|earlier| target(earlier).is_none_or(|path| Some(path) != target(&device)));
+fn devices(service: &Node) -> Vec<String> {
+    fn target(device: &str) -> Option<&str> {
+        device.split(':').take(2).filter(|part| part.starts_with('/')).last()
+    }
+
+    let mut all: Vec<String> = Vec::new();
+    for device in service.items_of("devices").iter().filter_map(device) {
+        all.retain(|earlier| target(earlier).is_none() || target(earlier) != target(&device));
         all.push(device);
     }
-    Ok(all)
+    all
 }
 
-fn device(item: &Node, variables: &Variables) -> Result<Option<Value>> {
-    if !item.is_map() {
-        if item.text()?.contains('=') && !item.text()?.starts_with(['/', '$']) {
-            item.skip("a device must be a path; for GPUs, set `shape.gpus`");
-            return Ok(None);
-        }
-        return text(Some(item), variables);
+fn device(item: &Node) -> Option<String> {
+    if item.is_map() {
+        let source = item.require("source").template();
+        let target = item.setting_of("target").unwrap_or(source.clone());
+        let permissions = item.setting_of("permissions").unwrap_or(Template::literal("rwm"));
+        return Some([source, target, permissions].map(|part| part.written()).join(":"));
     }
-    let source = variables.template(item.require("source")?)?.written();
-    let target = variables
-        .setting(item.get("target"))?
-        .map_or_else(|| source.clone(), |path| path.written());
-    let permissions = variables
-        .setting(item.get("permissions"))?
-        .map_or_else(|| "rwm".to_owned(), |it| it.written());
-    Ok(Some(Value::Text(format!("{source}:{target}:{permissions}"))))
+    if item.text().contains('=') && !item.text().starts_with(['/', '$']) {
+        item.skip("a device must be a path; for GPUs, set `shape.gpus`");
+        return None;
+    }
+    Some(item.setting()?.written())
 }
 
-fn extra_hosts(service: &Node, variables: &Variables) -> Result<Vec<Value>> {
-    let mut all = Vec::new();
-    for item in service.items_of("extra_hosts")? {
-        let host = variables.template(item)?;
-        if host.value().starts_with([':', '='])
-            || host.value().ends_with(['='])
-            || !host.value().trim_end_matches(':').contains([':', '='])
-        {
-            item.skip("its name or address is empty");
-            continue;
-        }
-        let host = host.edit(|text| text.replacen('=', ":", 1).replace(['[', ']'], ""));
-        all.push(Value::Text(host.written()));
+fn extra_host(item: &Node) -> Option<Template> {
+    let host = item.template().edit(|text| text.replacen('=', ":", 1).replace(['[', ']'], ""));
+    let value = host.value();
+    if value
+        .split_once([':', '='])
+        .is_none_or(|(name, address)| name.is_empty() || address.is_empty())
+    {
+        item.skip("its name or address is empty");
+        return None;
     }
-    Ok(all)
+    Some(host)
 }

@@ -2,138 +2,155 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use driver_config::parse::source::Source;
 use driver_project::{
-    outcome::{Note, Rank, Result},
+    outcome::{ImportError, Note, Rank, Result},
     yaml::Node,
 };
 
 use super::{
-    build::Images, command, container, develop, environment, lifecycle::Dependencies, load,
-    mounts::Volumes, networks::Networks, ports, project::Project, report,
+    build::Images, command, container, develop, environment, host_mounts, lifecycle, mounts,
+    networks::Networks, ports, project::Project, report,
 };
 use crate::{
-    Imported, document,
-    document::{Table, Value},
+    Imported,
+    document::{self, Table, Value},
     names,
-    site::{Site, Target},
-    variables::Variables,
+    site::Target,
 };
 
-/// The service that gets a site's requests.
-pub(super) struct Front {
-    pub(super) service: String,
-    pub(super) port: u16,
-    /// The applications to which it passes requests, each with its port if that speaks HTTP.
-    pub(super) behind: BTreeMap<String, Option<u16>>,
+/// The part of a site that gets its requests. It is empty for any other file.
+#[derive(Default)]
+pub(crate) struct Front {
+    /// The service that gets the domain.
+    pub(super) service: Option<String>,
+    /// That service and the applications to which it passes requests, each with its port if that speaks HTTP.
+    pub(super) ports: BTreeMap<String, Option<u16>>,
     /// The volumes that would hide a new image's files, each with the service that has that image.
     pub(super) built_volumes: BTreeMap<String, String>,
 }
 
-/// Converts the first of `sources`, with the others merged over it.
-pub(crate) fn convert(
-    sources: &[Source],
-    directory: &Path,
-    profiles: &[String],
-    variables: &Variables,
-    target: Target<'_>,
-) -> Result<Imported> {
-    let root = load::load(sources, directory, variables)?;
-    write(&root, directory, profiles, variables, target, None)
-}
-
-pub(super) fn write(
+pub(crate) fn write(
     root: &Node,
     directory: &Path,
-    profiles: &[String],
-    variables: &Variables,
     target: Target<'_>,
-    front: Option<&Front>,
+    front: &Front,
 ) -> Result<Imported> {
     let site = target.site;
-    let project = Project::read(root, directory, profiles, variables, target)?;
-    let dependencies = Dependencies::read(&project)?;
-    let (mut volumes, mut networks) = (Volumes::new(&project)?, Networks::new(&project)?);
-    let images = Images::read(&project)?;
-    let mut groups = Vec::new();
     let remote = site.filter(|site| site.has_hosts());
-    let web = front.and_then(|front| project.find(&front.service)).map(|service| &service.group);
+    let project = &Project::read(root, directory, target);
+    let mut dependencies = lifecycle::Dependencies::read(project);
+    let mut volumes = mounts::Volumes::new(project);
+    let mut networks = Networks::new(project);
+    let images = Images::read(project);
+    let mut mounts = mounts::read(project);
     if remote.is_some() {
-        volumes.move_to_hosts(&images.builds)?;
+        host_mounts::replace(project, &images, &volumes, &mut mounts);
     }
-    for (service, image) in project.services.iter().zip(&images.of_services) {
-        let mut table = Table::new("group", &service.group);
+
+    let mut imported = Imported::default();
+    let mut groups = Vec::new();
+    let mut without_policy = Vec::new();
+    for (service, mounts) in project.services.iter().zip(mounts) {
+        let node = service.node;
+        let name = service.group.as_str();
+        let is_job = dependencies.jobs.contains(name);
+        let mut table = Table::new("group", name);
         if let Some(site) = remote {
             site.place(&mut table);
             // Names resolve within one host.
-            if site.has_several_hosts() {
-                table.set("placement.require.host", site.first_host());
-            }
+            table.set(
+                "placement.require.host",
+                site.first_host().filter(|_| site.has_several_hosts()),
+            );
         }
         table.set("count", service.count.clone());
-        dependencies.write_order(service, &mut table);
+        table.set("kind", is_job.then_some("job"));
+        table.set("after", dependencies.after.remove(name));
         if site.is_none() {
-            develop::write(variables, service.node, image.is_built(), &mut table)?;
+            develop::write(node, images.has_shape(service), &mut table);
         }
-        image.write(&mut table);
-        container::shape(variables, service.node, &mut table)?;
-        command::write(variables, service.node, &mut table)?;
-        let mut services = Vec::new();
-        let is_front = web == Some(&service.group);
-        let behind = front.and_then(|front| front.behind.get(&service.node.key));
-        let http = front.filter(|_| is_front).map(|front| front.port).or(behind.copied().flatten());
-        match http {
-            Some(port) => {
-                service.node.get("ports").into_iter().for_each(Node::accept);
-                table
-                    .set("boot.ports", Value::fields([("http", Some(Value::Number(port.into())))]));
-            }
-            None => {
-                services = ports::write(&project, service, site.is_some(), &mut table)?;
-            }
+
+        images.write(service, &mut table);
+        imported.contexts.extend(images.settings(service).cloned());
+        container::shape(node, &mut table);
+        command::write(node, &mut table);
+        let http = front.ports.get(&node.key);
+        let mut listeners = Vec::new();
+        if let Some(Some(port)) = http {
+            node.get("ports").inspect(|ports| ports.accept());
+            table.set("boot.ports", Value::with("http", i64::from(*port)));
+        } else {
+            listeners = ports::write(project, service, &mut table);
         }
-        environment::write(&project, service.node, volumes.take_secrets(service), &mut table)?;
-        volumes.mount(service, &mut table)?;
-        networks.attach(service, &mut table)?;
-        container::boot(variables, service.node, &mut table)?;
-        container::logging(variables, service.node, &mut table)?;
-        dependencies.write_policy(variables, service, &mut table)?;
-        match site {
-            Some(site) if http.is_some() => site.guard(&mut table),
-            Some(site) if behind.is_some() => site.judge_behind(&mut table),
-            Some(_) | None => {}
+        environment::write(project, node, &mut table);
+        volumes.mount(service, mounts, &mut table);
+        table.set("boot.networks", Value::list(networks.attach(service)));
+        container::boot(node, &mut table);
+
+        imported.starts_at_boot |= lifecycle::write_policy(node, is_job, &mut table);
+        without_policy.extend((!is_job && !lifecycle::has_restart_policy(node)).then_some(name));
+        match (site, http) {
+            (Some(site), Some(Some(_))) => site.guard(&mut table),
+            (Some(site), Some(None)) => site.judge_behind(&mut table),
+            _ => {}
         }
         groups.push(table);
-        groups.extend(services);
+        groups.extend(listeners);
     }
-    groups.extend(site.zip(web).map(|(site, web)| site.service(web, None)));
+
     let mut resources = site.map(|site| site.tables(&[].into(), true)).unwrap_or_default();
-    for mut volume in volumes.tables(front.map(|front| &front.built_volumes))? {
-        volume.set("host", remote.and_then(Site::first_host));
-        resources.push(volume);
+    resources.extend(volumes.tables(project, &front.built_volumes));
+    resources.extend(networks.tables());
+    let web = front.service.as_ref().and_then(|name| project.find(name));
+    groups.extend(site.zip(web).map(|(site, web)| site.service(&web.group, None)));
+    imported.builds = images.commands(project);
+
+    root.origin.check()?;
+    if project.services.is_empty() {
+        let file = root.origin.path.display();
+        return Err(ImportError::general(format!("{file} has no `services`")));
     }
-    resources.extend(networks.tables()?);
-    let name = Some(project.name.clone()).filter(|name| !name.is_empty() && remote.is_none());
-    let mut header = target.root(&names::valid(&project.name));
-    header.set("compose_project", name.clone().map(Value::Text));
-    let mut env_files = variables.env_files();
-    env_files.extend(site.map(|site| Value::optional_file(&site.secrets_file)));
-    header.set_list("env_file", env_files);
-    let general = |rank, message| Note::general(&root.origin.path, message).ranked(rank);
+    imported.project =
+        Some(project.name.clone()).filter(|name| !name.is_empty() && remote.is_none());
+    let header = target
+        .root(&names::valid(&project.name))
+        .with("compose_project", imported.project.clone())
+        .with("env_file", Value::list(env_files(project)));
+    imported.text = document::render([header].into_iter().chain(resources).chain(groups));
+    imported.notes = notes(root, &without_policy);
+    Ok(imported)
+}
+
+/// The top-level `env_file`, if the file uses any variable.
+fn env_files(project: &Project<'_>) -> Vec<Value> {
+    let variables = project.variables;
+    let own = project.directory.join(".env");
+    let mut all = Vec::new();
+    // `.env` may be a folder, such as a virtual environment.
+    if variables.is_used.get() || (variables.is_offered.get() && !own.is_dir()) {
+        let included = variables.included.borrow();
+        all.extend(included.iter().map(|(file, _)| Value::env_file(file, true, "compose")));
+        all.push(Value::env_file(".env", own.is_file() && variables.is_used.get(), "compose"));
+    }
+    all.extend(project.target.site.map(|site| Value::optional_file(&site.secrets_file)));
+    all
+}
+
+/// `without_policy` has the groups that Compose would not restart, and Levelhead does.
+fn notes(root: &Node, without_policy: &[&str]) -> Vec<Note> {
+    let unset = Vec::from_iter(root.origin.variables.unset.take()).join(", ");
+    let lists = [
+        (
+            Rank::Harmless,
+            "without `restart`, these are still restarted when they fail",
+            without_policy.join(", "),
+        ),
+        (Rank::Action, "these variables are not set in `.env` or the environment", unset),
+    ];
+
     let mut notes = report::notes(root);
-    notes.extend(dependencies.advice(&project).map(|message| general(Rank::Harmless, message)));
-    let unset = variables.unset().join(", ");
-    if !unset.is_empty() {
-        let message = format!("these variables are not set in `.env` or the environment: {unset}");
-        notes.push(general(Rank::Action, message));
+    for (rank, text, names) in lists.into_iter().filter(|(.., names)| !names.is_empty()) {
+        notes.push(Note::general(&root.origin.path, format!("{text}: {names}")).ranked(rank));
     }
-    Ok(Imported {
-        text: document::render([header].into_iter().chain(resources).chain(groups)),
-        notes,
-        builds: images.commands,
-        contexts: images.builds.into_iter().flatten().collect(),
-        project: name,
-        starts_at_boot: dependencies.starts_at_boot.get(),
-        ..Imported::default()
-    })
+    notes
 }

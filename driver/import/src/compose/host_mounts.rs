@@ -21,47 +21,55 @@ use executor_source::scan::{looks_secret, normalized};
 use reconciler_core::tree::CollectTree as _;
 
 use super::{
-    environment,
-    mounts::{Mount, Source},
+    build::Images,
+    mounts::{self, Mount, Mounts, ONE_FILE, Source, Volumes},
     project::Project,
 };
-use crate::{document::Value, names};
+use crate::names;
 
 /// The most entries of `boot.files`.
 const FILES_MAX: usize = 64;
 /// A folder with such a name holds data even if samples are committed in it.
 const DATA_NAMES: &str = "data log logs media storage uploads";
 
-/// The mounts of one group.
-#[derive(Default)]
-pub(super) struct OnHost<'a> {
-    pub(super) mounts: Vec<Mount<'a>>,
-    pub(super) files: BTreeSet<PathBuf>,
-    pub(super) secrets: BTreeMap<String, Value>,
+/// Replaces the mounts of local paths in `all`, which has those of each service.
+pub(super) fn replace(
+    project: &Project<'_>,
+    images: &Images<'_>,
+    declared: &Volumes,
+    all: &mut [Mounts<'_>],
+) {
+    let folder = Folder::open(project.directory, project.target.tracked);
+    let mut mover = Mover { project, folder, volumes: BTreeMap::new() };
+    let data = all.iter().flat_map(|mounts| &mounts.list).filter_map(|mount| mover.data(mount));
+    let data: BTreeSet<_> = data.collect_tree();
+    let taken: Vec<_> = declared.names.iter().flat_map(|(key, name)| [&**key, name]).collect();
+    mover.volumes = names::assign(&data, &taken);
+
+    for (service, mounts) in project.services.iter().zip(all) {
+        let list = std::mem::take(&mut mounts.list);
+        let targets: Vec<_> = list.iter().map(|mount| PathBuf::from(mount.path.value())).collect();
+        for mut mount in list {
+            // Each version has its own copy of sent files, so a write should fail instead of getting lost.
+            // The engine cannot create a mount point in a read-only mount, though.
+            let inner = targets.iter().filter(|path| path.starts_with(mount.path.value())).count();
+            if mover.convert(&mut mount, images.settings(service), mounts) {
+                let is_sent = mover.source(&mount).is_some();
+                mount.read_only |= is_sent && inner == 1;
+                mounts.list.push(mount);
+            }
+        }
+    }
 }
 
-pub(super) struct Mover<'a> {
+struct Mover<'a> {
     project: &'a Project<'a>,
     folder: Folder,
-    /// The volume of each folder of data. Services that shared the folder share the volume.
+    /// The volume of each path of data. Services that shared the path share the volume.
     volumes: BTreeMap<String, String>,
 }
 
-impl<'a> Mover<'a> {
-    /// `all` has the mounts of each service, and `taken` the names of the declared volumes.
-    pub(super) fn new(project: &'a Project<'a>, all: &[Vec<Mount<'a>>], taken: &[&str]) -> Self {
-        let folder = Folder::open(project.directory, project.target.tracked);
-        let mut mover = Self { project, folder, volumes: BTreeMap::new() };
-        let data = all
-            .iter()
-            .flatten()
-            .filter_map(|mount| mover.source(mount).filter(|source| mover.is_data(source, mount)));
-        let data: BTreeSet<_> = data.collect_tree();
-        let names = names::assign(&data.iter().map(String::as_str).collect::<Vec<_>>(), taken);
-        mover.volumes.extend(names.into_iter().map(|(source, name)| (source.to_owned(), name)));
-        mover
-    }
-
+impl Mover<'_> {
     /// The path from the project's folder, which is empty itself. `None` for a path of the host.
     fn source(&self, mount: &Mount<'_>) -> Option<String> {
         let Source::Bind(written) = &mount.source else { return None };
@@ -79,140 +87,120 @@ impl<'a> Mover<'a> {
         path.is_relative().then(|| path.display().to_string())
     }
 
-    fn is_file(&self, source: &str) -> bool {
-        let has_ending = base_name(source).contains('.') && !has_word(base_name(source), "d");
-        self.folder
-            .dir
-            .join(".")
-            .join(source)
-            .metadata()
-            .map_or(has_ending, |found| !found.is_dir())
-    }
-
-    /// True for a folder that the container fills.
-    fn is_data(&self, source: &str, mount: &Mount<'_>) -> bool {
-        let is_personal = is_one_of(base_name(source), " .. ~") || source.starts_with("~/.");
-        if mount.read_only || is_personal || self.is_file(source) {
-            return false;
+    /// The source of `mount`, if that is a database file or a folder that the container fills.
+    fn data(&self, mount: &Mount<'_>) -> Option<String> {
+        let source = self.source(mount)?;
+        let name = base_name(&source);
+        if mount.read_only || is_one_of(name, " .. ~") || source.starts_with("~/.") {
+            return None;
         }
-        let target = PathBuf::from(mount.path.value());
-        let has_name =
-            [source, &mount.path.value()].iter().any(|path| is_one_of(base_name(path), DATA_NAMES));
-        let is_usual = has_name
-            || ["/data", "/var/lib", "/var/log"].iter().any(|path| target.starts_with(path));
+        if self.is_file(&source) {
+            return is_database_file(&source).then_some(source);
+        }
 
-        let is_content = |file: &str| {
-            let is_committed =
-                self.project.target.tracked.is_empty() || self.folder.is_tracked(file);
-            is_committed
+        let target = mount.path.value();
+        let is_below = |path: &str| Path::new(&target).starts_with(path);
+        let has_name = is_one_of(name, DATA_NAMES) || is_one_of(base_name(&target), DATA_NAMES);
+        let is_usual = has_name || ["/data", "/var/lib", "/var/log"].into_iter().any(is_below);
+        let has_content = self.folder.below(&source).any(|file| {
+            (self.project.target.tracked.is_empty() || self.folder.is_tracked(file))
                 && !base_name(file).starts_with('.')
                 && !has_word(base_name(file), "readme db sqlite sqlite3")
-        };
-        (is_usual && !target.starts_with("/etc")) || !self.folder.below(source).any(is_content)
+        });
+        ((is_usual && !is_below("/etc")) || !has_content).then_some(source)
+    }
+
+    /// A path that does not exist yet is judged by its name.
+    fn is_file(&self, source: &str) -> bool {
+        let has_ending = base_name(source).contains('.') && !has_word(base_name(source), "d");
+        self.path(source).metadata().map_or(has_ending, |found| !found.is_dir())
+    }
+
+    fn path(&self, source: &str) -> PathBuf {
+        self.folder.dir.join(".").join(source)
     }
 
     /// True if the image of `build` has the folder `source`, or the program that is made from it.
     fn is_code(&self, source: &str, build: &Build) -> bool {
-        let context = Path::new(&build.context);
-        let path = context.join(build.dockerfile.as_deref().unwrap_or("Dockerfile"));
-        let mut file = Dockerfile::parse(&self.folder.text(&path.to_string_lossy()));
-        file.target.clone_from(&build.target);
-        file.context.clone_from(&build.context);
-        file.copies(source.as_ref())
+        let file = Dockerfile::of_build(&self.folder, build);
+        self.path(source).is_dir() && self.folder.has_files(source) && file.copies(source.as_ref())
     }
 
-    pub(super) fn convert(&self, mounts: Vec<Mount<'a>>, build: Option<&Build>) -> OnHost<'a> {
-        let mut moved = OnHost::default();
-        let targets: Vec<PathBuf> = mounts.iter().map(|mount| mount.path.value().into()).collect();
-        for mount in mounts {
-            let target = mount.path.value();
-            // Such a volume only keeps a mount of the code from hiding the image's packages.
-            if matches!(mount.source, Source::Anonymous)
-                && build.is_some()
-                && is_one_of(base_name(&target), ".venv node_modules vendor")
-            {
-                mount
-                    .item
-                    .note_as(Rank::Harmless, "not needed, because the image has the packages");
-                continue;
-            }
-            let Some(source) = self.source(&mount) else {
-                moved.mounts.push(mount);
-                continue;
-            };
-
-            let path = self.folder.dir.join(".").join(&source);
-            let is_outside = source.starts_with("..") || source.starts_with('~');
-            let shown = format!("{}{source}", if is_outside { "" } else { "./" })
-                .trim_end_matches('/')
-                .to_owned();
-            let note = |rank, text: &str| mount.item.note_as(rank, format!("`{shown}` {text}"));
-            let is_written = !mount.read_only
-                && (is_database_file(&source)
-                    || path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0));
-            let entries = if is_outside { Vec::new() } else { self.entries(&source) };
-
-            if let Some(name) = self.volumes.get(&source) {
-                note(
-                    Rank::Guess,
-                    &format!(
-                        "is taken for data, and becomes the volume `{name}`; copy any files that it needs with `levelhead cp`"
-                    ),
-                );
-                moved.mounts.push(Mount {
-                    source: Source::Volume(name.clone()),
-                    options: Vec::new(),
-                    ..mount
-                });
-            } else if is_written {
-                note(
-                    Rank::Action,
-                    "is not mounted: a volume cannot hold a single file; if the program writes to it, keep it in a folder, and mount a volume there with `boot.volumes`",
-                );
-            } else if path.is_file() && looks_secret(&path) && !is_outside {
-                note(Rank::Difference, "is sent as a secret, in `boot.secret_files`");
-                let secret =
-                    environment::secret_file(self.project, &Template::literal(&shown), mount.item);
-                moved.secrets.insert(target, secret);
-            } else if path.is_dir()
-                && self.folder.below(&source).next().is_some()
-                && !target.starts_with("/etc/")
-                && build.is_some_and(|build| self.is_code(&source, build))
-            {
-                note(
-                    Rank::Guess,
-                    "is taken for code, which comes from the image; `up` lists any files that nodes write there",
-                );
-            } else if entries.is_empty() || moved.files.len() + entries.len() > FILES_MAX {
-                note(
-                    Rank::Action,
-                    "is not mounted: it is missing, too large or outside the project; put it on the host and write its absolute path in `boot.mounts`, or COPY it in a Dockerfile",
-                );
-            } else {
-                note(
-                    Rank::Guess,
-                    "is taken for settings, which each deploy sends without untracked secrets; if the program writes there, give it a volume in `boot.volumes`",
-                );
-                moved.files.extend(entries);
-                // Each version has its own copy, so a write should fail instead of getting lost.
-                // The engine cannot create a mount point in a read-only mount, though.
-                let read_only = mount.read_only
-                    || targets.iter().filter(|path| path.starts_with(&target)).count() == 1;
-                moved.mounts.push(Mount {
-                    source: Source::Bind(Template::literal(&shown)),
-                    read_only,
-                    ..mount
-                });
-            }
+    /// Changes `mount`, and adds to `moved` what it needs. Returns false if it is left out.
+    fn convert(
+        &self,
+        mount: &mut Mount<'_>,
+        build: Option<&Build>,
+        moved: &mut Mounts<'_>,
+    ) -> bool {
+        let item = mount.item;
+        let target = mount.path.value();
+        // Such a volume only keeps a mount of the code from hiding the image's packages.
+        let has_packages =
+            build.is_some() && is_one_of(base_name(&target), ".venv node_modules vendor");
+        if matches!(mount.source, Source::Anonymous) && has_packages {
+            item.note_as(Rank::Harmless, "not needed, because the image has the packages");
+            return false;
         }
-        moved
+        let Some(source) = self.source(mount) else { return true };
+
+        let path = self.path(&source);
+        let is_outside = source.starts_with("..") || source.starts_with('~');
+        let shown = if is_outside { source.clone() } else { format!("./{source}") };
+        let shown = Template::literal(shown.trim_end_matches('/'));
+        let note = |rank, text: &str| item.note_as(rank, format!("`{}` {text}", shown.value()));
+        let is_placeholder = path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0);
+        let entries = if is_outside { Vec::new() } else { self.entries(&source) };
+
+        if let Some(name) = self.volumes.get(&source) {
+            note(
+                Rank::Guess,
+                &format!(
+                    "is taken for data, and becomes the volume `{name}`; copy any files that it needs with `levelhead cp`"
+                ),
+            );
+            mount.source = Source::Volume(name.clone());
+            mount.options = Vec::from_iter(self.is_file(&source).then(|| ONE_FILE.to_owned()));
+            return true;
+        } else if is_placeholder && !mount.read_only {
+            note(
+                Rank::Action,
+                &format!(
+                    "is not mounted: it is empty; if the program writes to it, add `\"NAME:{target}:file\"` to `boot.volumes`"
+                ),
+            );
+        } else if path.is_file() && looks_secret(&path) && !is_outside {
+            note(Rank::Difference, "is sent as a secret, in `boot.secret_files`");
+            moved.secrets.insert(target, mounts::secret_file(self.project, &shown, item));
+        } else if !target.starts_with("/etc/")
+            && build.is_some_and(|own| self.is_code(&source, own))
+        {
+            note(
+                Rank::Guess,
+                "is taken for code, which comes from the image; `up` lists any files that nodes write there",
+            );
+        } else if entries.is_empty() || moved.files.len() + entries.len() > FILES_MAX {
+            note(
+                Rank::Action,
+                "is not mounted: it is missing, too large or outside the project; put it on the host and write its absolute path in `boot.mounts`, or COPY it in a Dockerfile",
+            );
+        } else {
+            note(
+                Rank::Guess,
+                "is taken for settings, which each deploy sends without untracked secrets; if the program writes there, give it a volume in `boot.volumes`",
+            );
+            moved.files.extend(entries);
+            mount.source = Source::Bind(shown);
+            return true;
+        }
+        false
     }
 
     /// The fewest paths that cover `source` without its untracked secrets, data and ignored files.
     fn entries(&self, source: &str) -> Vec<PathBuf> {
-        let path = self.folder.dir.join(".").join(source);
+        let path = self.path(source);
         // A mount that names an ignored folder, such as `dist` or `certs`, asks for all of it.
-        if !path.is_dir() || self.folder.below(source).next().is_none() {
+        if !path.is_dir() || !self.folder.has_files(source) {
             return Vec::from_iter(path.exists().then(|| source.into()));
         }
 
@@ -226,7 +214,7 @@ impl<'a> Mover<'a> {
             let is_left_out = is_secret
                 || self.volumes.contains_key(child)
                 || self.folder.dir.join(child).is_symlink();
-            if !is_left_out && self.folder.below(child).next().is_some() {
+            if !is_left_out && self.folder.has_files(child) {
                 entries.extend(self.entries(child));
             }
         }

@@ -4,7 +4,6 @@
 //! other. `convert` then calls one module per topic for each service, and `report` lists the rest.
 //! For a site, `production` first rewrites the tree.
 
-mod bases;
 mod build;
 mod command;
 mod container;
@@ -22,5 +21,6 @@ mod production;
 mod project;
 mod report;
 
-pub(super) use convert::convert;
+pub(super) use convert::{Front, write};
+pub(super) use load::{listed_files, load};
 pub(super) use production::{Stack, backing};

@@ -1,21 +1,21 @@
-//! The keys `volumes`, `volumes_from`, `tmpfs` and `configs`, and the top-level `volumes`.
+//! The keys `volumes`, `volumes_from`, `tmpfs`, `configs` and `secrets`, and the top-level `volumes`.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
 
-use driver_project::{outcome::Result, template::Template, yaml::Node};
-use driver_sections::Build;
-use reconciler_core::tree::CollectTree as _;
+use driver_config::parse::source;
+use driver_project::{meaning::is_one_of, outcome::Rank, template::Template, yaml::Node};
 
 use super::{
-    container, environment,
-    host_mounts::{Mover, OnHost},
-    networks,
-    project::{Project, Service, rebased},
+    container, networks,
+    project::{Project, Service},
 };
 use crate::{
     document::{Table, Value},
     names,
-    variables::resolved,
 };
 
 /// The longest chain of `volumes_from`.
@@ -23,8 +23,11 @@ const CHAIN_MAX: usize = 16;
 /// The most mounts that a group can have.
 const MOUNTS_MAX: usize = 256;
 /// The options of a bind mount that the engine takes besides `ro`.
-const BIND_OPTIONS: [&str; 8] =
-    ["z", "Z", "shared", "slave", "private", "rshared", "rslave", "rprivate"];
+const BIND_OPTIONS: &str = "z shared slave private rshared rslave rprivate";
+/// The option of a volume that holds one file.
+pub(super) const ONE_FILE: &str = "file";
+/// The permissions that a secret's file must not have.
+const SECRET_MODE_DENIED: u32 = 0o027;
 
 #[derive(Clone)]
 pub(super) enum Source {
@@ -32,9 +35,8 @@ pub(super) enum Source {
     Volume(String),
     Bind(Template),
     Anonymous,
-    Tmpfs {
-        size: Option<Value>,
-    },
+    /// With its size.
+    Tmpfs(Option<String>),
 }
 
 #[derive(Clone)]
@@ -47,305 +49,318 @@ pub(super) struct Mount<'a> {
     pub(super) options: Vec<String>,
 }
 
-/// The named volumes, and how many containers write to each.
-pub(super) struct Volumes<'a> {
-    project: &'a Project<'a>,
-    names: BTreeMap<&'a str, String>,
-    writers: BTreeMap<String, usize>,
-    /// The mounts in each service's `volumes` and `volumes_from`, by group.
-    known: BTreeMap<&'a str, Vec<Mount<'a>>>,
-    /// For a site on hosts, what became of the mounts of each group.
-    on_hosts: BTreeMap<&'a str, OnHost<'a>>,
+/// The mounts in the `volumes` and `volumes_from` of each group.
+type Known<'a> = BTreeMap<&'a str, Vec<Mount<'a>>>;
+
+/// All that one group gets from outside its image.
+#[derive(Default)]
+pub(super) struct Mounts<'a> {
+    pub(super) list: Vec<Mount<'a>>,
+    /// The items of `boot.files`.
+    pub(super) files: BTreeSet<PathBuf>,
+    /// The entries of `boot.secret_files`.
+    pub(super) secrets: BTreeMap<String, String>,
+    configs: BTreeMap<String, Template>,
 }
 
-impl<'a> Volumes<'a> {
-    pub(super) fn new(project: &'a Project<'a>) -> Result<Self> {
-        let keys: Vec<&str> =
-            project.root.entries_of("volumes")?.iter().map(|entry| entry.key.as_str()).collect();
-        Ok(Self {
-            project,
-            names: names::assign(&keys, &[]),
-            writers: BTreeMap::new(),
-            known: BTreeMap::new(),
-            on_hosts: BTreeMap::new(),
-        })
-    }
-
-    fn all_of(&mut self, service: &'a Service<'a>) -> Result<Vec<Mount<'a>>> {
-        let mut all = self.mounts_of(service, 0)?;
-        for item in service.node.items_of("tmpfs")? {
-            all.push(tmpfs(&self.project.variables.template(item)?, item));
-        }
-        for item in service.node.items_of("configs")? {
-            let (config, target) = environment::granted(self.project, item, "configs", "")?;
-            if let Some(file) = config.get("file") {
-                all.push(self.of_file(item, file, target)?);
+/// The mounts of each service.
+pub(super) fn read<'a>(project: &'a Project<'a>) -> Vec<Mounts<'a>> {
+    let mut known = Known::new();
+    let mut all = Vec::new();
+    for service in &project.services {
+        let list = volumes_of(project, service, &mut known, 0);
+        let mut mounts = Mounts { list, ..Mounts::default() };
+        mounts.list.extend(service.node.items_of("tmpfs").iter().map(tmpfs));
+        for section in ["configs", "secrets"] {
+            for item in service.node.items_of(section) {
+                mounts.grant(project, section, item);
             }
         }
-        for item in service.node.items_of("secrets")? {
-            let (secret, target) =
-                environment::granted(self.project, item, "secrets", "/run/secrets")?;
-            if let Some(file) = environment::mounted_secret(self.project, secret)? {
-                all.push(self.of_file(item, file, target)?);
+        keep_last_per_path(&mut mounts.list);
+        all.push(mounts);
+    }
+    all
+}
+
+impl<'a> Mounts<'a> {
+    /// Adds an item of a service's `secrets` or `configs`.
+    fn grant(&mut self, project: &Project<'_>, section: &str, item: &'a Node) {
+        let is_secret = section == "secrets";
+        let name = item.or_entry("source").fixed();
+        let Some(declared) = project.declared(section, &name, item) else { return };
+        let target = item.get("target").map_or(name, Node::fixed);
+        let target = Path::new(if is_secret { "/run/secrets" } else { "/" }).join(target);
+        let target = target.display().to_string();
+
+        let file = declared.get("file");
+        let path = file.map(|file| file.rebased(&file.template())).unwrap_or_default();
+        let found = project.directory.join(path.value());
+        let variable = declared.fixed_of("environment");
+        let is_empty = project.variables.get(&variable).as_deref() == Some("")
+            || source::read(&found)
+                .is_ok_and(|file| file.text.trim_end_matches(['\r', '\n']).is_empty());
+        // Compose mounts a secret's file, so its mode is often 644 for the container's user. Levelhead reads
+        // no secret that others can, but on this machine a mount exposes nothing more. A server would get a copy.
+        let is_mounted = !is_secret || (project.target.site.is_none() && is_open(&found));
+
+        if is_secret && is_empty {
+            item.note(
+                "it is empty now, so the container gets an empty file; fill it and import again",
+            );
+            self.configs.insert(target, Template::default());
+        } else if let Some(file) = file.filter(|_| is_mounted) {
+            if is_secret {
+                file.note("other users may access this secret, so it is mounted as in Compose, and logs do not hide its value; `chmod 600` makes it a real secret");
             }
+            let source = bind(file.template(), file);
+            self.list.extend(checked(source, &Template::literal(target), "ro", item));
+        } else if let Some(file) = file {
+            self.secrets.insert(target, secret_file(project, &path, file));
+        } else if let Some(content) = declared.get("content").filter(|_| !is_secret) {
+            item.note_as(Rank::Harmless, "its content is copied to `boot.configs`");
+            self.configs.insert(target, content.template());
+        } else if variable.is_empty() {
+            declared.accept();
+            item.skip(format!("it is not in a file; save it as FILE, and add `\"{target}\" = \"file:FILE\"` to `boot.secret_files`"));
+        } else {
+            // This counts the variable as used.
+            declared.parse(&format!("${variable}"));
+            self.secrets.insert(target, format!("env:{}", Template::literal(variable).written()));
         }
-        Ok(last_per_path(all))
+    }
+}
+
+fn is_open(secret: &Path) -> bool {
+    secret.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0)
+}
+
+/// The reference to the secret in `path`, which `file` names.
+pub(super) fn secret_file(project: &Project<'_>, path: &Template, file: &Node) -> String {
+    let found = project.directory.join(path.value());
+    let relative = executor_source::scan::normalized(path.value().as_ref());
+    if project.target.site.is_some() && project.target.tracked.contains(&relative) {
+        file.note_as(Rank::Action, "git tracks this secret; before the first deploy, put a new one in an ignored file of mode 600");
+    } else if is_open(&found) {
+        let quoted = shell_words::quote(&found.to_string_lossy()).into_owned();
+        file.note_as(Rank::Action, format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
+    }
+    format!("file:{}", path.written())
+}
+
+/// The named volumes, and how many containers write to each.
+pub(super) struct Volumes {
+    pub(super) names: BTreeMap<String, String>,
+    writers: BTreeMap<String, usize>,
+}
+
+impl Volumes {
+    pub(super) fn new(project: &Project<'_>) -> Self {
+        let keys = project.root.entries_of("volumes").iter().map(|entry| &entry.key);
+        Self { names: names::assign(keys, &[]), writers: BTreeMap::new() }
     }
 
-    /// The mount of a config or a secret, whose key `file` has its path.
-    fn of_file(&self, item: &'a Node, file: &Node, target: String) -> Result<Mount<'a>> {
-        let source = bind(self.project.variables.template(file)?, file);
-        let path = Template::literal(target);
-        Ok(Mount { item, source, path, read_only: true, options: Vec::new() })
-    }
-
-    /// Replaces the mounts of local paths. `builds` has the build of each service.
-    pub(super) fn move_to_hosts(&mut self, builds: &[Option<Build>]) -> Result<()> {
-        let project = self.project;
-        let all = project.services.iter().map(|service| self.all_of(service));
-        let all = all.collect::<Result<Vec<_>>>()?;
-        let mut taken: Vec<&str> = self.names.keys().copied().collect();
-        taken.extend(self.names.values().map(String::as_str));
-        let mover = Mover::new(project, &all, &taken);
-        for ((service, build), mounts) in project.services.iter().zip(builds).zip(all) {
-            self.on_hosts.insert(&service.group, mover.convert(mounts, build.as_ref()));
-        }
-        Ok(())
-    }
-
-    /// The mounts of `service` that became entries of `boot.secret_files`.
-    pub(super) fn take_secrets(&mut self, service: &Service<'_>) -> BTreeMap<String, Value> {
-        let moved = self.on_hosts.get_mut(service.group.as_str());
-        moved.map(|moved| std::mem::take(&mut moved.secrets)).unwrap_or_default()
-    }
-
-    /// Writes `boot.volumes`, `boot.files` and `boot.mounts`.
-    pub(super) fn mount(&mut self, service: &'a Service<'a>, table: &mut Table) -> Result<()> {
-        let OnHost { mounts: all, files, .. } = match self.on_hosts.remove(service.group.as_str()) {
-            Some(moved) => moved,
-            None => OnHost { mounts: self.all_of(service)?, ..OnHost::default() },
-        };
-        let (mut volumes, mut mounts, mut written) = (Vec::new(), Vec::new(), BTreeMap::new());
-        for mount in all {
+    /// Writes the keys of `boot` for `mounts`.
+    pub(super) fn mount(&mut self, service: &Service<'_>, mounts: Mounts<'_>, table: &mut Table) {
+        let mut volumes = Vec::new();
+        let mut others = Vec::new();
+        let mut written = BTreeMap::new();
+        for mount in &mounts.list {
             if let Source::Volume(key) = &mount.source {
                 *written.entry(key.clone()).or_insert(false) |= !mount.read_only;
                 volumes.push(mount.value(&self.name(key)));
-            } else {
-                if matches!(mount.source, Source::Anonymous) {
-                    let path = mount.path.value();
-                    let message = format!(
-                        "the volume at {path} has no name, so it starts empty; copy any data that it has first"
-                    );
-                    service.node.get("volumes").unwrap_or(service.node).note(message);
-                }
-                mounts.push(mount.value(""));
+                continue;
             }
+            if matches!(mount.source, Source::Anonymous) {
+                service.node.require("volumes").note(format!("the volume at {} has no name, so it starts empty; copy any data that it has first", mount.path.value()));
+            }
+            others.push(mount.value(""));
         }
         for (key, writes) in written {
-            *self.writers.entry(key).or_default() +=
-                usize::from(writes) * (1 + usize::from(service.is_replicated));
+            let containers = 1 + usize::from(service.is_replicated);
+            *self.writers.entry(key).or_default() += if writes { containers } else { 0 };
         }
-        table.set_list("boot.volumes", volumes);
-        let outermost =
-            files.iter().filter(|path| !path.ancestors().skip(1).any(|up| files.contains(up)));
-        let entries = outermost.map(|path| Template::literal(path.to_string_lossy()).written());
-        table.set_list("boot.files", entries.map(Value::Text).collect());
-        table.set_list("boot.mounts", mounts);
-        Ok(())
+
+        let is_inner = |path: &Path| path.ancestors().skip(1).any(|up| mounts.files.contains(up));
+        let outermost = mounts.files.iter().filter(|path| !is_inner(path));
+        let files = Value::list(outermost.map(|path| Template::literal(path.to_string_lossy())));
+        table.set("boot.secret_files", Value::table(mounts.secrets));
+        table.set("boot.configs", Value::table(mounts.configs));
+        table.set("boot.volumes", Value::list(volumes));
+        table.set("boot.files", files);
+        table.set("boot.mounts", Value::list(others));
     }
 
-    /// The `[volume]` tables of the volumes in use.
-    /// `built` names the service whose image fills a volume.
-    pub(super) fn tables(&self, built: Option<&BTreeMap<String, String>>) -> Result<Vec<Table>> {
+    /// The `[volume]` tables of the volumes in use. `built` names the service whose image fills a volume.
+    pub(super) fn tables(
+        &self,
+        project: &Project<'_>,
+        built: &BTreeMap<String, String>,
+    ) -> Vec<Table> {
         let mut tables = Vec::new();
         for (key, writers) in &self.writers {
+            let builder = built.get(key).and_then(|service| project.find(service));
             let mut table = Table::new("volume", &self.name(key));
-            table.set("access", (*writers > 1).then(|| Value::text("shared")));
-            let builder = built.and_then(|built| self.project.find(built.get(key)?));
-            table.set("files_from", builder.map(|service| Value::text(&service.group)));
-            if let Some(volume) = self.declared(key) {
-                networks::identity(self.project, volume, &self.name(key), true, &mut table)?;
-                if let Some(driver) =
-                    volume.get("driver").filter(|driver| driver.text() != Ok("local"))
+            table.set("access", (*writers > 1).then_some("shared"));
+            table.set("files_from", builder.map(|service| &service.group));
+            if let Some(volume) = project.root.peek_at(&["volumes", key]) {
+                if !networks::write_external(volume, &self.name(key), &mut table) {
+                    table.set("name", networks::volume_name(project, volume));
+                }
+                if let Some(driver) = volume.get("driver").filter(|driver| driver.text() != "local")
                 {
                     driver.skip("create the volume with `docker`, then declare it with `external = true` and its `name`");
                 }
             }
-            tables.push(table);
+            tables.push(table.with("host", project.target.site.and_then(|site| site.first_host())));
         }
-        Ok(tables)
-    }
-
-    fn declared(&self, key: &str) -> Option<&'a Node> {
-        self.project.root.peek("volumes")?.peek(key)
+        tables
     }
 
     fn name(&self, key: &str) -> String {
         self.names.get(key).cloned().unwrap_or_else(|| names::valid(key))
     }
+}
 
-    fn mounts_of(&mut self, service: &'a Service<'a>, depth: usize) -> Result<Vec<Mount<'a>>> {
-        if let Some(known) = self.known.get(service.group.as_str()) {
-            return Ok(known.clone());
-        }
-        let (project, mut all) = (self.project, Vec::new());
-        for item in service.node.items_of("volumes_from")? {
-            let text = project.variables.fixed(item)?;
-            let name = text.split(':').next().unwrap_or_default();
-            if name == "container" {
-                item.skip(
-                    "mount that container's volumes by name, declared with `external = true`",
-                );
-                continue;
-            }
-            if depth >= CHAIN_MAX {
-                return Err(item.error(format!(
-                    "`volumes_from` has a cycle, or more than {CHAIN_MAX} levels"
-                )));
-            }
+fn volumes_of<'a>(
+    project: &'a Project<'a>,
+    service: &'a Service<'a>,
+    known: &mut Known<'a>,
+    depth: usize,
+) -> Vec<Mount<'a>> {
+    if let Some(all) = known.get(service.group.as_str()) {
+        return all.clone();
+    }
+    let mut all = Vec::new();
+    for item in service.node.items_of("volumes_from") {
+        let text = item.fixed();
+        let name = text.split(':').next().unwrap_or_default();
+        if name == "container" {
+            item.skip("mount that container's volumes by name, declared with `external = true`");
+        } else if depth >= CHAIN_MAX {
+            item.fail(format!("`volumes_from` has a cycle, or more than {CHAIN_MAX} levels"));
+        } else if let Some(other) = project.service(name, item) {
             item.note(
                 "only named volumes and bind mounts are shared; give any other volume a name",
             );
-            let shared = self.mounts_of(project.service(name, item)?, depth + 1)?.into_iter();
-            let shared =
-                shared.filter(|mount| matches!(mount.source, Source::Volume(_) | Source::Bind(_)));
-            all.extend(shared.map(|mount| Mount {
-                read_only: mount.read_only || text.ends_with(":ro"),
-                ..mount
-            }));
-            all = last_per_path(all);
+            let mut shared = volumes_of(project, other, known, depth + 1);
+            shared.retain(|mount| matches!(mount.source, Source::Volume(_) | Source::Bind(_)));
+            shared.iter_mut().for_each(|mount| mount.read_only |= text.ends_with(":ro"));
+            all.append(&mut shared);
+            keep_last_per_path(&mut all);
         }
-        for item in service.node.items_of("volumes")? {
-            all.extend(if item.is_map() { long(project, item)? } else { short(project, item)? });
-        }
-        if all.len() > MOUNTS_MAX {
-            return Err(service
-                .node
-                .error(format!("the service has more than {MOUNTS_MAX} mounts")));
-        }
-        self.known.insert(&service.group, all.clone());
-        Ok(all)
     }
+
+    for item in service.node.items_of("volumes") {
+        all.extend(if item.is_map() { long(item) } else { short(item) });
+    }
+    if all.len() > MOUNTS_MAX {
+        service.node.fail(format!("the service has more than {MOUNTS_MAX} mounts"));
+        all.clear();
+    }
+    known.insert(&service.group, all.clone());
+    all
 }
 
 /// A later mount replaces an earlier one at the same path.
-fn last_per_path(all: Vec<Mount<'_>>) -> Vec<Mount<'_>> {
-    let last: BTreeMap<String, usize> =
-        all.iter().map(|mount| mount.path.written()).zip(0..).collect_tree();
-    let is_last =
-        |(index, mount): &(usize, Mount<'_>)| last.get(&mount.path.written()) == Some(index);
-    all.into_iter().enumerate().filter(is_last).map(|(_, mount)| mount).collect()
+fn keep_last_per_path(all: &mut Vec<Mount<'_>>) {
+    let mut seen = BTreeSet::new();
+    all.reverse();
+    all.retain(|mount| seen.insert(mount.path.written()));
+    all.reverse();
 }
 
 impl Mount<'_> {
     /// An item of `boot.mounts`, or of `boot.volumes` for the named volume `volume`.
     fn value(&self, volume: &str) -> Value {
         let path = self.path.written();
-        let (key, source, size) = match &self.source {
-            Source::Volume(_) => ("name", Some(Value::text(volume)), None),
-            Source::Bind(source) => ("source", Some(Value::Text(source.written())), None),
-            Source::Anonymous => ("source", None, None),
-            Source::Tmpfs { size } => ("tmpfs", Some(Value::Flag(true)), size.clone()),
+        let mut size = None;
+        let (key, source) = match &self.source {
+            Source::Volume(_) => ("name", volume.into()),
+            Source::Bind(source) => ("source", source.clone().into()),
+            Source::Anonymous => ("source", Value::Absent),
+            Source::Tmpfs(limit) => {
+                size = limit.as_ref();
+                ("tmpfs", true.into())
+            }
         };
+
         let has_colon = self.path.value().contains(':')
-            || matches!(&self.source, Source::Bind(it) if it.value().contains(':'));
-        if let Some(Value::Text(source)) = source.as_ref().filter(|_| !has_colon) {
-            let options: Vec<&str> = self
-                .read_only
-                .then_some("ro")
-                .into_iter()
-                .chain(self.options.iter().map(String::as_str))
-                .collect();
-            return Value::Text(
-                format!("{source}:{path}:{}", options.join(",")).trim_end_matches(':').to_owned(),
-            );
+            || matches!(&self.source, Source::Bind(source) if source.value().contains(':'));
+        if let (Value::Text(source), false) = (&source, has_colon) {
+            let options = self.read_only.then(|| "ro".to_owned()).into_iter();
+            let options: Vec<_> = options.chain(self.options.clone()).collect();
+            return format!("{source}:{path}:{}", options.join(",")).trim_end_matches(':').into();
         }
-        let options = (!self.options.is_empty())
-            .then(|| Value::List(self.options.iter().map(Value::text).collect()));
-        let read_only = self.read_only.then_some(Value::Flag(true));
-        Value::fields([
-            (key, source),
-            ("path", Some(Value::Text(path))),
-            ("read_only", read_only),
-            ("size", size),
-            ("options", options),
-        ])
+        Value::with(key, source)
+            .and("path", path)
+            .and("read_only", self.read_only.then_some(true))
+            .and("size", size)
+            .and("options", Value::list(&self.options))
     }
 }
 
-fn short<'a>(project: &Project<'_>, item: &'a Node) -> Result<Option<Mount<'a>>> {
-    let Some(text) = project.variables.setting(Some(item))? else { return Ok(None) };
-    let (source, path, options) =
-        match resolved(&text, item, |it| it.value().contains(':')).split(':').as_slice() {
-            [path] => (None, path.clone(), String::new()),
-            [source, path] => (Some(source.clone()), path.clone(), String::new()),
-            [source, path, options] => {
-                (Some(source.clone()), path.clone(), resolved(options, item, |_| true).value())
-            }
-            _ => return Err(item.error("invalid volume; write `[SOURCE:]PATH[:OPTIONS]`")),
-        };
-    let source = source.map_or(Source::Anonymous, |source| {
-        let value = source.value();
-        let is_path = value.is_empty() || value.starts_with(['.', '~']) || value.contains('/');
-        if is_path {
-            bind(source, item)
-        } else {
-            Source::Volume(resolved(&source, item, |_| true).value())
-        }
-    });
-    Ok(checked(source, &path, options.split(',').map(str::to_owned).collect(), item))
+fn short(item: &Node) -> Option<Mount<'_>> {
+    let parts = item.fill_some(&item.setting()?, |it| it.value().contains(':')).split(':');
+    if parts.len() > 3 {
+        item.fail("invalid volume; write `[SOURCE:]PATH[:OPTIONS]`");
+    }
+
+    let value = parts[0].value();
+    let source = if parts.len() == 1 {
+        Source::Anonymous
+    } else if value.is_empty() || value.starts_with(['.', '~']) || value.contains('/') {
+        bind(parts[0].clone(), item)
+    } else {
+        Source::Volume(item.fill(&parts[0]))
+    };
+    let options = parts.get(2).map(|options| item.fill(options)).unwrap_or_default();
+    checked(source, parts.get(1).unwrap_or(&parts[0]), &options, item)
 }
 
-fn long<'a>(project: &Project<'_>, item: &'a Node) -> Result<Option<Mount<'a>>> {
-    let variables = project.variables;
-    let mut options = Vec::from_iter(
-        (variables.flag(item.get("read_only"))? == Some(true)).then(|| "ro".to_owned()),
-    );
-    let path = variables.template(item.require("target")?)?;
-    let source = match (variables.fixed(item.require("type")?)?.as_str(), item.get("source")) {
-        ("bind", _) => {
-            let settings = item.section(&["bind"])?;
-            for node in ["selinux", "propagation"].iter().filter_map(|key| settings?.get(key)) {
-                options.push(variables.fixed(node)?);
+fn long(item: &Node) -> Option<Mount<'_>> {
+    let mut options =
+        Vec::from_iter((item.flag_of("read_only") == Some(true)).then(|| "ro".to_owned()));
+    let path = item.require("target").template();
+    let source = match item.require("type").fixed().as_str() {
+        "bind" => {
+            if let Some(settings) = item.get("bind").map(Node::as_map) {
+                options.extend(["selinux", "propagation"].map(|key| settings.fixed_of(key)));
+                if settings.flag_of("create_host_path") == Some(false) {
+                    settings
+                        .require("create_host_path")
+                        .skip("a missing directory is always created");
+                }
             }
-            if let Some(create) = settings.and_then(|it| it.get("create_host_path"))
-                && variables.flag(Some(create))? == Some(false)
-            {
-                create.skip("a missing directory is always created");
-            }
-            bind(variables.template(item.require("source")?)?, item)
+            bind(item.require("source").template(), item)
         }
-        ("volume", Some(source)) => Source::Volume(variables.fixed(source)?),
-        ("volume", None) => Source::Anonymous,
-        ("tmpfs", _) => {
-            let settings = item.section(&["tmpfs"])?;
-            if let Some(mode) = settings.and_then(|it| it.get("mode")) {
+        "volume" => {
+            item.get("source").map_or(Source::Anonymous, |name| Source::Volume(name.fixed()))
+        }
+        "tmpfs" => {
+            if let Some(mode) = item.get_at(&["tmpfs", "mode"]) {
                 // YAML reads a number as octal only if it starts with 0.
-                let text = variables.fixed(mode)?.replace("0o", "0");
+                let text = mode.fixed().replace("0o", "0");
                 let number = u32::from_str_radix(&text, if text.starts_with('0') { 8 } else { 10 });
-                options.push(format!(
-                    "mode={:o}",
-                    number.or(Err(mode.wrong_type("a file mode such as 01777")))?
-                ));
+                mode.must_be(number.is_ok(), "a file mode such as 01777");
+                options.push(format!("mode={:o}", number.ok()?));
             }
-            Source::Tmpfs {
-                size: container::size(settings.and_then(|it| it.get("size")), variables)?,
-            }
+            Source::Tmpfs(item.get_at(&["tmpfs", "size"]).and_then(container::size))
         }
         _ => {
             item.skip("the types of mount are volume, bind and tmpfs");
-            return Ok(None);
+            return None;
         }
     };
-    item.section(&["volume"])?;
-    Ok(checked(source, &path, options, item))
+    item.entries_of("volume");
+    checked(source, &path, &options.join(","), item)
 }
 
 /// An item of `tmpfs`: a path, optionally with a colon and mount options.
-fn tmpfs<'a>(text: &Template, item: &'a Node) -> Mount<'a> {
-    let mut parts = text.split(':').into_iter();
+fn tmpfs(item: &Node) -> Mount<'_> {
+    let mut parts = item.template().split(':').into_iter();
     let path = parts.next().unwrap_or_default();
-    let (mut size, mut options) = (None, Vec::new());
+    let mut size = None;
+    let mut options = Vec::new();
     for option in parts.flat_map(|options| options.split(',')) {
         match option.split('=').as_slice() {
             [key, value] if key.value() == "size" && !value.value().ends_with('%') => {
@@ -356,7 +371,7 @@ fn tmpfs<'a>(text: &Template, item: &'a Node) -> Mount<'a> {
     }
     let read_only = options.iter().any(|option| option == "ro");
     options.retain(|option| !matches!(option.as_str(), "ro" | "rw" | ""));
-    Mount { item, source: Source::Tmpfs { size }, path, read_only, options }
+    Mount { item, source: Source::Tmpfs(size), path, read_only, options }
 }
 
 /// A path on the host. Compose cannot start without one, so an empty variable gets a default.
@@ -367,42 +382,37 @@ fn bind(mut source: Template, node: &Node) -> Source {
         let instead = if is_whole { "" } else { " instead of the root directory" };
         node.note(format!("{name} is empty, so `{}` is now its default{instead}", default(&name)));
     }
-    let source = rebased(&source, node);
+    let source = node.rebased(&source);
     let is_marked = source.starts_with_variable()
         || source.value().starts_with(['/', '~'])
         || [".", ".."].contains(&source.value().split('/').next().unwrap_or_default());
     Source::Bind(if is_marked { source } else { source.edit(|path| format!("./{path}")) })
 }
 
-/// Builds a mount from the options that can be carried over.
-fn checked<'a>(
-    source: Source,
-    path: &Template,
-    mut options: Vec<String>,
-    item: &'a Node,
-) -> Option<Mount<'a>> {
-    if !path.value().starts_with('/')
-        && !path.variables().iter().any(|it| it.operator.ends_with('?'))
-    {
+/// Builds a mount from those of the comma-separated options that can be carried over.
+fn checked<'a>(source: Source, path: &Template, given: &str, item: &'a Node) -> Option<Mount<'a>> {
+    if !path.value().starts_with('/') && !path.is_mandatory() {
         item.skip("the path in the container is empty or not absolute");
         return None;
     }
-    let mut read_only = options.iter().any(|option| option == "ro");
-    if read_only && matches!(source, Source::Anonymous) {
-        item.note("`read_only` is not imported: a volume without a name is always writable");
-        read_only = false;
-    }
-    options.retain(|option| {
-        let is_kept = match &source {
-            Source::Bind(_) => BIND_OPTIONS.contains(&option.as_str()),
-            Source::Tmpfs { .. } => option != "ro",
-            Source::Volume(_) | Source::Anonymous => false,
-        };
-        if !is_kept && !matches!(option.as_str(), "ro" | "rw" | "") {
-            item.note(format!("the option `{option}` is not imported"));
+
+    let mut read_only = false;
+    let mut options = Vec::new();
+    for option in given.split(',').filter(|option| !matches!(*option, "rw" | "")) {
+        match (&source, option) {
+            (Source::Anonymous, "ro") => {
+                item.note("`read_only` is not imported: a volume without a name is always writable")
+            }
+            (_, "ro") => read_only = true,
+            (Source::Bind(_), _) if is_one_of(option, BIND_OPTIONS) => {
+                options.push(option.to_owned())
+            }
+            (Source::Tmpfs(_), _) | (Source::Volume(_), ONE_FILE) => {
+                options.push(option.to_owned())
+            }
+            _ => item.note(format!("the option `{option}` is not imported")),
         }
-        is_kept
-    });
+    }
     let path =
         path.edit(|path| if path.len() > 1 { path.trim_end_matches('/') } else { path }.to_owned());
     Some(Mount { item, source, path, read_only, options })

@@ -4,20 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_project::{
-    outcome::{Rank, Result},
+    outcome::Rank,
     template::Template,
-    yaml::Node,
+    yaml::{Content, Node, PROJECT_NAME},
 };
 
-use super::{
-    container,
-    project::{Project, Service},
-};
+use super::project::{Project, Service};
 use crate::{
     document::{Table, Value},
     names,
-    site::Site,
-    variables::{PROJECT_NAME, Variables},
 };
 
 const DEFAULT: &str = "default";
@@ -26,157 +21,126 @@ const MODES: [&str; 3] = ["host", "none", "bridge"];
 
 pub(super) struct Networks<'a> {
     project: &'a Project<'a>,
-    names: BTreeMap<&'a str, String>,
+    names: BTreeMap<String, String>,
     /// The aliases that other services' `links` give a group.
     linked: BTreeMap<&'a str, BTreeSet<String>>,
     used: BTreeSet<String>,
 }
 
 impl<'a> Networks<'a> {
-    pub(super) fn new(project: &'a Project<'a>) -> Result<Self> {
-        let keys: Vec<&str> =
-            project.root.entries_of("networks")?.iter().map(|entry| entry.key.as_str()).collect();
+    pub(super) fn new(project: &'a Project<'a>) -> Self {
         let mut linked: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-        for service in &project.services {
-            for item in service.node.items_of("links")? {
-                let text = project.variables.fixed(item)?;
-                let (name, alias) = text.split_once(':').unwrap_or((&text, &text));
-                let other = project.service(name, item)?;
+        for item in project.services.iter().flat_map(|service| service.node.items_of("links")) {
+            let text = item.fixed();
+            let (name, alias) = text.split_once(':').unwrap_or((&text, &text));
+            if let Some(other) = project.service(name, item) {
                 linked.entry(&other.group).or_default().insert(Template::literal(alias).written());
             }
         }
-        Ok(Self { project, names: names::assign(&keys, &MODES), linked, used: BTreeSet::new() })
+        let keys = project.root.entries_of("networks").iter().map(|entry| &entry.key);
+        Self { project, names: names::assign(keys, &MODES), linked, used: BTreeSet::new() }
     }
 
-    /// Writes `boot.networks`.
-    pub(super) fn attach(&mut self, service: &Service<'_>, table: &mut Table) -> Result<()> {
-        let (node, variables) = (service.node, self.project.variables);
-        let entries = node.entries_of("networks")?;
-        if let Some(mode) = self.mode(node, entries)? {
+    /// The items of `boot.networks`.
+    pub(super) fn attach(&mut self, service: &Service<'_>) -> Vec<Value> {
+        let node = service.node;
+        let entries = node.entries_of("networks");
+        let mut aliases = self.linked.remove(service.group.as_str()).unwrap_or_default();
+        if let Some(mode) = self.mode(node).or_else(|| self.external_mode(entries)) {
             if let Some(name) = node.get("container_name") {
                 name.skip("Levelhead names its containers, and this network has no aliases");
             }
-            if self.linked.contains_key(service.group.as_str()) {
+            if !aliases.is_empty() {
                 node.note(
                     "`links` to this service do not resolve, because its network has no aliases",
                 );
             }
-            table.set_list("boot.networks", vec![Value::Text(mode)]);
-            return Ok(());
+            return vec![mode.into()];
         }
-        let mut aliases = self.linked.get(service.group.as_str()).cloned().unwrap_or_default();
+
         if node.key.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)) {
             aliases.insert(node.key.clone());
         }
-        if let Some(name) = node.get("container_name")
-            && let Some(alias) = variables.setting(Some(name))?
-        {
+        if let Some(alias) = node.setting_of("container_name") {
             aliases.insert(alias.written());
-            name.note_as(
-                Rank::Harmless,
-                "peers still reach the container by this name, but `docker` shows another",
-            );
+            let message =
+                "peers still reach the container by this name, but `docker` shows another";
+            node.require("container_name").note_as(Rank::Harmless, message);
         }
         aliases.remove(&service.group);
-        let mut attached = Vec::new();
-        for entry in entries {
-            entry.entries()?;
-            let key = container::key(entry, variables)?;
-            if key != DEFAULT {
-                self.project.declared("networks", &key, entry)?;
-            }
-            let mut aliases = aliases.clone();
-            for alias in entry.items_of("aliases")? {
-                aliases.extend(variables.setting(Some(alias))?.map(|alias| alias.written()));
-            }
-            attached.push(self.attachment(
-                key,
-                aliases,
-                variables.setting(entry.get("ipv4_address"))?,
-            ));
-        }
-        if entries.is_empty() {
-            attached.push(self.attachment(DEFAULT.to_owned(), aliases, None));
-        }
-        if attached != [Value::text(DEFAULT)] {
-            table.set_list("boot.networks", attached);
-        }
-        Ok(())
+
+        let usual = [node.sibling(DEFAULT, Content::Null)];
+        let entries = if entries.is_empty() { &usual } else { entries };
+        let attached: Vec<_> =
+            entries.iter().map(|entry| self.attachment(entry, aliases.clone())).collect();
+        if attached == [DEFAULT.into()] { Vec::new() } else { attached }
     }
 
-    /// The engine's own network that the service uses, if any.
-    fn mode(&self, service: &Node, entries: &[Node]) -> Result<Option<String>> {
-        let variables = self.project.variables;
-        if let Some(node) = service.get("network_mode").or_else(|| service.get("net")) {
-            let mode = variables.fixed(node)?;
-            if MODES.contains(&mode.as_str()) {
-                return Ok(Some(mode));
-            }
-            if let Some(owner) = network_owner(self.project, service)? {
-                let message =
-                    format!("it is restarted whenever {} is, to join the new network", owner.group);
-                node.note_as(Rank::Harmless, message);
-                return Ok(Some(format!("group:{}", owner.group)));
-            }
-            if mode.contains(':') {
-                node.skip("only the network of a service in this file can be shared; this container gets its own");
-            } else if !matches!(mode.as_str(), "" | DEFAULT) {
-                node.skip(
-                    "declare the network with `external = true`, and list it in `boot.networks`",
-                );
-            }
+    /// The network that `network_mode` names, if it can be carried over.
+    fn mode(&self, service: &Node) -> Option<String> {
+        let node = service.get("network_mode").or_else(|| service.get("net"))?;
+        let mode = node.fixed();
+        if MODES.contains(&mode.as_str()) {
+            return Some(mode);
         }
-        // Compose files reach these networks by declaring them external.
-        let [entry] = entries else { return Ok(None) };
-        let Some(network) = self.declared(&entry.key).filter(|it| it.peek("external").is_some())
-        else {
-            return Ok(None);
-        };
-        let name = network.peek("name").or_else(|| network.peek("external")?.peek("name"));
-        let name = name.map_or(Ok(network.key.as_str()), Node::text)?;
-        Ok(MODES.contains(&name).then(|| {
+        if let Some(Service { group, .. }) = network_owner(self.project, service) {
+            let message = format!("it is restarted whenever {group} is, to join the new network");
+            node.note_as(Rank::Harmless, message);
+            return Some(format!("group:{group}"));
+        }
+
+        if mode.contains(':') {
+            node.skip("only the network of a service in this file can be shared; this container gets its own");
+        } else if !matches!(mode.as_str(), "" | DEFAULT) {
+            node.skip("declare the network with `external = true`, and list it in `boot.networks`");
+        }
+        None
+    }
+
+    /// Compose files also reach the engine's own networks by declaring them external.
+    fn external_mode(&self, entries: &[Node]) -> Option<String> {
+        let [entry] = entries else { return None };
+        let network = self.project.root.peek_at(&["networks", &entry.key])?;
+        let name = network.peek("name").or(network.peek("external")?.peek("name"));
+        let name = name.map_or(network.key.as_str(), Node::text);
+        MODES.contains(&name).then(|| {
             network.accept();
             entry.accept();
             name.to_owned()
-        }))
+        })
     }
 
-    fn attachment(
-        &mut self,
-        key: String,
-        aliases: BTreeSet<String>,
-        address: Option<Template>,
-    ) -> Value {
-        let name = Value::Text(self.names.get(key.as_str()).unwrap_or(&key).clone());
-        self.used.insert(key);
-        if aliases.is_empty() && address.is_none() {
-            return name;
+    fn attachment(&mut self, entry: &Node, mut aliases: BTreeSet<String>) -> Value {
+        let key = entry.as_map().fixed_key();
+        if key != DEFAULT {
+            self.project.declared("networks", &key, entry);
         }
-        let aliases = (!aliases.is_empty())
-            .then(|| Value::List(aliases.into_iter().map(Value::Text).collect()));
-        Value::fields([
-            ("name", Some(name)),
-            ("aliases", aliases),
-            ("address", address.map(|it| Value::Text(it.written()))),
-        ])
-    }
+        self.used.insert(key.clone());
 
-    fn declared(&self, key: &str) -> Option<&'a Node> {
-        self.project.root.peek("networks")?.peek(key)
+        let own = entry.items_of("aliases").iter().filter_map(Node::setting);
+        aliases.extend(own.map(|alias| alias.written()));
+        Value::with("name", self.names.get(&key).unwrap_or(&key))
+            .and("aliases", Value::list(aliases))
+            .and("address", entry.setting_of("ipv4_address"))
+            .or_only_entry()
     }
 
     /// The `[network]` tables of the declared networks in use.
-    pub(super) fn tables(&self) -> Result<Vec<Table>> {
-        let (variables, mut tables) = (self.project.variables, Vec::new());
-        for (key, name) in self.names.iter().filter(|(key, _)| self.used.contains(**key)) {
-            let Some(network) = self.declared(key) else { continue };
+    pub(super) fn tables(&self) -> Vec<Table> {
+        let mut tables = Vec::new();
+        for (key, name) in self.names.iter().filter(|(key, _)| self.used.contains(*key)) {
+            let Some(network) = self.project.root.peek_at(&["networks", key]) else { continue };
             let mut table = Table::new("network", name);
-            if !identity(self.project, network, name, false, &mut table)? {
-                settings(variables, network, &mut table)?;
+            if !write_external(network, name, &mut table) {
+                // Compose's name for it is the default, unless its key has changed.
+                let usual = Template::literal(format!("{}_{key}", self.project.name));
+                let is_renamed = key != name && !self.project.name.is_empty();
+                table.set("name", network.setting_of("name").or(is_renamed.then_some(usual)));
+                settings(network, &mut table);
             }
             tables.push(table);
         }
-        Ok(tables)
+        tables
     }
 }
 
@@ -184,74 +148,55 @@ impl<'a> Networks<'a> {
 pub(super) fn network_owner<'a>(
     project: &'a Project<'a>,
     service: &Node,
-) -> Result<Option<&'a Service<'a>>> {
-    let (mut owner, mut node) = (None, service);
-    for _ in &project.services {
-        let Some(place) = node.get("network_mode").or_else(|| node.get("net")) else { break };
-        let next = match project.variables.fixed(place)?.split_once(':') {
-            Some(("service", name)) => Some(project.service(name, place)?),
-            Some(("container", name)) => project.services.iter().find(|other| {
-                let own = other.node.peek("container_name");
-                own.is_some_and(|own| {
-                    project.variables.template(own).is_ok_and(|own| own.value() == name)
-                })
-            }),
-            Some(_) | None => None,
-        };
-        let Some(next) = next else { break };
-        (owner, node) = (Some(next), next.node);
-    }
-    Ok(owner)
+) -> Option<&'a Service<'a>> {
+    let next = |node: &Node| {
+        let place = node.get("network_mode").or_else(|| node.get("net"))?;
+        let mut all = project.services.iter();
+        match place.fixed().split_once(':')? {
+            ("service", name) => project.service(name, place),
+            ("container", name) => {
+                all.find(|other| other.node.value_at(&["container_name"]) == name)
+            }
+            _ => None,
+        }
+    };
+    let chain = std::iter::successors(next(service), |owner| next(owner.node));
+    chain.take(project.services.len()).last()
 }
 
-/// Writes `external` and `name` of a volume or network. Returns true if it is external.
-///
-/// The name that Compose gave it is written for a volume that may exist, or if its key has changed.
-pub(super) fn identity(
-    project: &Project<'_>,
-    declared: &Node,
-    new_name: &str,
-    is_volume: bool,
-    table: &mut Table,
-) -> Result<bool> {
-    let variables = project.variables;
-    declared.entries()?;
-    if declared.key != new_name {
+/// Writes `external` and `name`, and returns true, if the volume or network is external.
+pub(super) fn write_external(declared: &Node, new_name: &str, table: &mut Table) -> bool {
+    if declared.as_map().key != new_name {
         declared.note_as(Rank::Harmless, format!("renamed to `{new_name}`"));
     }
-    let external = declared.get("external");
-    let legacy = external.filter(|external| external.is_map());
-    let is_external = legacy.is_some() || variables.flag(external)? == Some(true);
-    let name =
-        variables.setting(legacy.and_then(|it| it.get("name")).or_else(|| declared.get("name")))?;
-    let mut name = name.or_else(|| is_external.then(|| Template::literal(&declared.key)));
-    let usual = format!("{}_{}", project.name, declared.key);
-    if is_volume && !is_external && project.target.site.is_none() {
-        name = local_volume_name(
-            project,
-            declared,
-            name.filter(|name| name.as_literal() != Some(&usual)),
-        );
-    } else if name.is_none() && is_volume && project.target.site.is_some_and(Site::has_hosts) {
-        // With a name, every run on the host would ask for the same volume.
-        declared.note(format!("it starts empty; to take over from Compose on that server, stop Compose, and set `external = true` and `name = \"{usual}\"`"));
-    } else if name.is_none() && (is_volume || declared.key != new_name) && !project.name.is_empty()
-    {
-        name = Some(Template::literal(usual));
+    let legacy = declared.get("external").filter(|external| external.is_map());
+    if legacy.is_none() && declared.flag_of("external") != Some(true) {
+        return false;
     }
-    table.set("external", is_external.then_some(Value::Flag(true)));
-    table.set("name", name.map(|name| Value::Text(name.written())));
-    Ok(is_external)
+
+    let name =
+        legacy.and_then(|old| old.setting_of("name")).or_else(|| declared.setting_of("name"));
+    table.set("external", true);
+    table.set("name", name.unwrap_or(Template::literal(&declared.key)));
+    true
 }
 
 /// Every checkout would get the same volume from a name, so one is written only if the input has it,
 /// or if there is data to adopt.
-fn local_volume_name(
-    project: &Project<'_>,
-    volume: &Node,
-    written: Option<Template>,
-) -> Option<Template> {
-    if let Some(name) = written {
+pub(super) fn volume_name(project: &Project<'_>, volume: &Node) -> Option<Template> {
+    let written = volume.setting_of("name");
+    let usual = format!("{}_{}", project.name, volume.key);
+    match project.target.site {
+        Some(_) if written.is_some() => return written,
+        Some(site) if site.has_hosts() => {
+            volume.note(format!("it starts empty; to take over from Compose on that server, stop Compose, and set `external = true` and `name = \"{usual}\"`"));
+            return None;
+        }
+        Some(_) => return (!project.name.is_empty()).then(|| Template::literal(usual)),
+        None => {}
+    }
+
+    if let Some(name) = written.filter(|name| name.as_literal() != Some(&usual)) {
         if name.as_literal().is_some() {
             volume.note(
                 "only one checkout can have a volume of this `name`; without it, each gets its own",
@@ -259,7 +204,6 @@ fn local_volume_name(
         }
         return Some(name);
     }
-    let usual = format!("{}_{}", project.name, volume.key);
     if let Some(own) = (project.target.separate_volume)(&usual) {
         return Some(Template::literal(&own));
     }
@@ -271,38 +215,29 @@ fn local_volume_name(
     Some(project.variables.offer(&format!("${{{PROJECT_NAME}:-{}}}_{key}", project.name)))
 }
 
-fn settings(variables: &Variables, network: &Node, table: &mut Table) -> Result<()> {
-    let text = |node| -> Result<_> {
-        Ok(variables.setting(node)?.map(|text| Value::Text(text.written())))
-    };
-    table.set(
-        "internal",
-        variables.flag(network.get("internal"))?.filter(|on| *on).map(Value::Flag),
-    );
-    match network.get("driver") {
-        Some(driver) if driver.text()? == "overlay" => {
-            driver.skip("a run is on one engine, so the network is a bridge");
+fn settings(network: &Node, table: &mut Table) {
+    table.set("internal", network.flag_of("internal").filter(|on| *on));
+    match network.text_at(&["driver"]) {
+        "overlay" => {
+            network.require("driver").skip("a run is on one engine, so the network is a bridge")
         }
-        driver => {
-            table.set("driver", text(driver)?.filter(|driver| *driver != Value::text("bridge")));
-        }
+        "bridge" => network.require("driver").accept(),
+        _ => table.set("driver", network.setting_of("driver")),
     }
-    let Some(ipam) = network.section(&["ipam"])? else { return Ok(()) };
-    if let Some(driver) = ipam.get("driver").filter(|driver| driver.text() != Ok(DEFAULT)) {
+
+    let Some(ipam) = network.get("ipam").map(Node::as_map) else { return };
+    if let Some(driver) = ipam.get("driver").filter(|driver| driver.text() != DEFAULT) {
         driver.skip("create the network with `docker`, then declare it with `external = true` and its `name`");
     }
     let mut has_subnet = false;
-    for pool in ipam.items_of("config")? {
-        pool.entries()?;
-        let subnet = variables.setting(pool.get("subnet"))?;
-        match subnet.filter(|subnet| !has_subnet && !subnet.value().contains(':')) {
-            Some(subnet) => {
-                has_subnet = true;
-                table.set("subnet", Value::Text(subnet.written()));
-                table.set("gateway", text(pool.get("gateway"))?);
-            }
-            None => pool.skip("a network has one IPv4 subnet; for more, create it with `docker` and declare it with `external = true`"),
+    for pool in ipam.items_of("config") {
+        let subnet = pool.as_map().setting_of("subnet");
+        if has_subnet || subnet.as_ref().is_none_or(|subnet| subnet.value().contains(':')) {
+            pool.skip("a network has one IPv4 subnet; for more, create it with `docker` and declare it with `external = true`");
+        } else {
+            has_subnet = true;
+            table.set("subnet", subnet);
+            table.set("gateway", pool.setting_of("gateway"));
         }
     }
-    Ok(())
 }

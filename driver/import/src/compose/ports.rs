@@ -1,14 +1,13 @@
 //! The key `ports`. A fixed TCP port of a replicated service becomes a `[service]`.
 
-use std::ops::RangeInclusive;
+use std::{net::IpAddr, ops::RangeInclusive};
 
-use driver_project::{outcome::Result, template::Template, yaml::Node};
+use driver_project::{template::Template, yaml::Node};
 
 use super::project::{Project, Service};
 use crate::{
     document::{Table, Value},
     names,
-    variables::{Variables, resolved},
 };
 
 /// The most ports that a node can have.
@@ -26,33 +25,63 @@ struct Port {
     protocol: String,
 }
 
-/// Writes `boot.ports`, and returns the tables of the services. With `is_private`, no port is
-/// published at a fixed address.
-pub(super) fn write(
-    project: &Project<'_>,
-    service: &Service<'_>,
-    is_private: bool,
-    table: &mut Table,
-) -> Result<Vec<Table>> {
-    let mode =
-        service.node.get("network_mode").map(|mode| project.variables.fixed(mode)).transpose()?;
-    if let (Some("host" | "none"), Some(ports)) = (mode.as_deref(), service.node.get("ports")) {
-        ports.skip("no port can be published with this `network_mode`");
-        return Ok(Vec::new());
+/// Writes `boot.ports`, and returns the tables of the services. A site publishes no port at a fixed address.
+pub(super) fn write(project: &Project<'_>, service: &Service<'_>, table: &mut Table) -> Vec<Table> {
+    let ports = read(service.node);
+    let mut entries: Vec<(String, Value)> = Vec::new();
+    let mut services = Vec::new();
+    for (item, mut port) in ports.iter().cloned() {
+        let name =
+            names::unused(&port.name(), |name| entries.iter().any(|(known, _)| known == name));
+        if project.target.site.is_some() {
+            entries.push((name, Value::scalar(port.inner())));
+            continue;
+        }
+        if let Some(Ok(number)) = port.host.as_literal().map(str::parse) {
+            port.host = project.variables.offer(&names::port_variable(number));
+        }
+
+        let is_shared = service.is_replicated && port.host != Template::default();
+        if is_shared && port.protocol == "tcp" {
+            let further = names::valid(&format!("{}-{name}", service.group));
+            let further = names::unused(&further, |own| {
+                project.services.iter().any(|other| other.group == own)
+            });
+            let is_first = services.is_empty();
+            let listener = Table::new("service", if is_first { &service.group } else { &further })
+                .with("group", (!is_first).then_some(&service.group))
+                .with("port", (ports.len() > 1).then_some(&name))
+                .with("listen", format!("{}:{}", port.address(), port.host.written()));
+            services.push(listener);
+            entries.push((name, Value::scalar(port.inner())));
+            continue;
+        }
+
+        if is_shared {
+            item.note("the host port is not imported: replicas cannot share a UDP port, so each gets a free one");
+        }
+        let is_free = is_shared || port.host == Template::default();
+        let host = if is_free { "auto".to_owned() } else { port.host.written() };
+        entries.push((name, format!("{}:{host}:{}", port.address(), port.inner()).into()));
     }
+    table.set("boot.ports", Value::table(entries));
+    services
+}
+
+/// The single ports of a service, each with the item that declares it.
+fn read(service: &Node) -> Vec<(&Node, Port)> {
     let mut ports: Vec<(&Node, Port)> = Vec::new();
-    for item in service.node.items_of("ports")? {
-        let port = if item.is_map() {
-            Some(long(item, project.variables)?)
-        } else {
-            short(item, project.variables)?
-        };
-        for port in port
-            .map(|port| expand(port, item, PORTS_MAX - ports.len()))
-            .transpose()?
-            .into_iter()
-            .flatten()
-        {
+    if let ("host" | "none", Some(list)) =
+        (&*service.fixed_of("network_mode"), service.get("ports"))
+    {
+        list.skip("no port can be published with this `network_mode`");
+        return ports;
+    }
+
+    for item in service.items_of("ports") {
+        let port = if item.is_map() { Some(long(item)) } else { short(item) };
+        let room = PORTS_MAX - ports.len();
+        for port in port.and_then(|port| expand(port, item, room)).unwrap_or_default() {
             match ports.iter_mut().find(|(_, known)| known.overlaps(&port)) {
                 Some((_, known)) if known.address == port.address => {}
                 Some((_, known)) => known.address = Template::default(),
@@ -60,51 +89,7 @@ pub(super) fn write(
             }
         }
     }
-    let (mut entries, mut services): (Vec<(String, Value)>, _) = (Vec::new(), Vec::new());
-    for (item, mut port) in ports.iter().cloned() {
-        let name = unused(&port.name(), |name| entries.iter().any(|(known, _)| known == name));
-        if is_private {
-            let protocol = if port.protocol == "udp" { "/udp" } else { "" };
-            entries.push((name, Value::scalar(format!("{}{protocol}", port.target.written()))));
-            continue;
-        }
-        if project.target.site.is_none()
-            && let Some(Ok(number)) = port.host.as_literal().map(str::parse)
-        {
-            port.host = project.variables.offer(&names::port_variable(number));
-        }
-        let is_shared = service.is_replicated && port.host != Template::default();
-        if is_shared && port.protocol == "tcp" {
-            let is_first = services.is_empty();
-            let further = names::valid(&format!("{}-{name}", service.group));
-            let own = if is_first { service.group.clone() } else { further };
-            let own = unused(&own, |own| {
-                !is_first && project.services.iter().any(|other| other.group == own)
-            });
-            let mut listener = Table::new("service", &own);
-            listener.set("group", (!is_first).then(|| Value::text(&service.group)));
-            listener.set("port", (ports.len() > 1).then(|| Value::text(&name)));
-            listener
-                .set("listen", Value::Text(format!("{}:{}", port.address(), port.host.written())));
-            services.push(listener);
-            entries.push((name, Value::scalar(port.target.written())));
-            continue;
-        }
-        if is_shared {
-            item.note("the host port is not imported: replicas cannot share a UDP port, so each gets a free one");
-            port.host = Template::default();
-        }
-        entries.push((name, Value::Text(port.written())));
-    }
-    table.set("boot.ports", Value::Table(entries));
-    Ok(services)
-}
-
-/// `name`, with a number if it is taken.
-fn unused(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let stem: String = name.chars().take(58).collect();
-    let numbered = (2..=u16::MAX).map(|number| format!("{stem}_{number}"));
-    [name.to_owned()].into_iter().chain(numbered).find(|name| !is_taken(name)).unwrap_or_default()
+    ports
 }
 
 impl Port {
@@ -137,111 +122,101 @@ impl Port {
         }
     }
 
-    fn written(&self) -> String {
-        let host =
-            if self.host == Template::default() { "auto".to_owned() } else { self.host.written() };
-        let protocol = if self.protocol == "udp" { "/udp" } else { "" };
-        format!("{}:{host}:{}{protocol}", self.address(), self.target.written())
+    /// The port in the container, with its protocol.
+    fn inner(&self) -> String {
+        self.target.written() + if self.protocol == "udp" { "/udp" } else { "" }
     }
 }
 
-fn short(item: &Node, variables: &Variables) -> Result<Option<Port>> {
-    let Some(text) = variables.setting(Some(item))? else { return Ok(None) };
-    let is_address =
-        |value: &str| value.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok();
+fn short(item: &Node) -> Option<Port> {
+    let is_address = |value: &str| value.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    let text = item.setting()?;
     let text =
-        resolved(&text, item, |it| it.value().contains([':', '/']) && !is_address(&it.value()));
-    let mut parts = text.split('/').into_iter();
-    let mut fields = parts.next().unwrap_or_default().split(':');
-    let protocol =
-        parts.next().map_or_else(|| "tcp".to_owned(), |it| resolved(&it, item, |_| true).value());
-    let (target, host) = (fields.pop().unwrap_or_default(), fields.pop().unwrap_or_default());
+        item.fill_some(&text, |it| it.value().contains([':', '/']) && !is_address(&it.value()));
+
+    let parts = text.split('/');
+    let protocol = parts.get(1).map_or("tcp".to_owned(), |protocol| item.fill(protocol));
+    let mut fields = parts.first()?.split(':');
+    let target = fields.pop().unwrap_or_default();
+    let host = fields.pop().unwrap_or_default();
     // An IPv6 address may come without brackets.
     let address = match fields.as_slice() {
         [address] => address.clone(),
         all => Template::literal(all.iter().map(Template::value).collect::<Vec<_>>().join(":")),
     };
-    Ok(Some(Port { name: None, address, host, target, protocol }))
+    Some(Port { name: None, address, host, target, protocol })
 }
 
-fn long(item: &Node, variables: &Variables) -> Result<Port> {
-    let template = |key| item.get(key).map(|node| variables.template(node)).transpose();
-    let fixed = |key| item.get(key).map(|node| variables.fixed(node)).transpose();
+fn long(item: &Node) -> Port {
     // Outside a swarm, both modes publish the port on the host.
-    fixed("mode")?;
-    Ok(Port {
-        name: fixed("name")?,
-        address: template("host_ip")?.unwrap_or_default(),
-        host: template("published")?.unwrap_or_default(),
-        target: variables.template(item.require("target")?)?,
-        protocol: fixed("protocol")?.unwrap_or_else(|| "tcp".to_owned()),
-    })
+    item.fixed_of("mode");
+    Port {
+        name: item.get("name").map(Node::fixed),
+        address: item.get("host_ip").map(Node::template).unwrap_or_default(),
+        host: item.get("published").map(Node::template).unwrap_or_default(),
+        target: item.require("target").template(),
+        protocol: item.get("protocol").map_or("tcp".to_owned(), Node::fixed),
+    }
 }
 
 /// Checks a port, and turns a range into at most `room` single ports.
-fn expand(mut port: Port, item: &Node, room: usize) -> Result<Vec<Port>> {
+fn expand(mut port: Port, item: &Node, room: usize) -> Option<Vec<Port>> {
     port.protocol.make_ascii_lowercase();
     if !matches!(port.protocol.as_str(), "tcp" | "udp") {
         item.skip("only TCP and UDP ports can be published");
-        return Ok(Vec::new());
+        return None;
     }
-    let is_required = |it: &Template| {
-        it.variables().iter().any(|it| it.operator.ends_with('?') && it.value().is_empty())
-    };
-    if is_required(&port.target) || is_required(&port.host) {
-        return Ok(vec![port].into_iter().take(room).collect());
-    }
-    if let Some(variable) =
-        port.target.variables().first().filter(|_| port.target.value().is_empty())
+    if [&port.target, &port.host].iter().any(|text| text.is_mandatory() && text.value().is_empty())
     {
-        item.skip(format!("{} is empty; set it and import again", variable.name));
-        return Ok(Vec::new());
+        return (room > 0).then(|| vec![port]);
     }
-    let targets = range(&port.target.value()).ok_or_else(|| item.error(SYNTAX))?;
     let target = port.target.value();
-    if let Some(name) = port.host.default_to(|_| target) {
-        item.note(format!("{name} is empty, so the container's port is now its default"));
+    if let (Some(variable), "") = (port.target.variables().first(), target.as_str()) {
+        item.skip(format!("{} is empty; set it and import again", variable.name));
+        return None;
     }
-    if port.host.value() == "0" {
-        port.host = resolved(&port.host, item, |_| true).edit(|_| String::new());
-    }
-    let hosts = Some(port.host.value()).filter(|host| !host.is_empty());
-    let mut hosts = hosts.map(|host| range(&host).ok_or_else(|| item.error(SYNTAX))).transpose()?;
+
+    let targets = range(&target, item)?;
     if targets.len() > room {
         item.skip(format!(
             "a node has at most {PORTS_MAX} ports; for more, set `boot.networks = [\"host\"]`"
         ));
-        return Ok(Vec::new());
+        return None;
     }
-    match hosts.as_ref().map(ExactSizeIterator::len) {
-        None | Some(1)
-            if targets.len() == 1
-                && !format!("{}{}", port.host.value(), port.target.value()).contains('-') =>
-        {
-            return Ok(vec![port]);
-        }
-        Some(count) if count > 1 && targets.len() == 1 => {
-            item.note("the host range is not imported: each node gets a free port, which `levelhead status` shows");
-            hosts = None;
-        }
-        Some(count) if count != targets.len() => {
-            return Err(item.error("the two port ranges differ in length"));
-        }
-        Some(_) | None => {}
+    if let Some(name) = port.host.default_to(|_| target.clone()) {
+        item.note(format!("{name} is empty, so the container's port is now its default"));
     }
-    resolved(&port.host, item, |_| true);
-    resolved(&port.target, item, |_| true);
+    if port.host.value() == "0" {
+        item.fill(&std::mem::take(&mut port.host));
+    }
+    let host = port.host.value();
+    let mut hosts = if host.is_empty() { None } else { range(&host, item) };
+    if !host.contains('-') && !target.contains('-') {
+        return Some(vec![port]);
+    }
+
+    // A range cannot stay a variable.
+    item.fill(&port.host);
+    item.fill(&port.target);
+    if hosts.take_if(|hosts| hosts.len() != targets.len()).is_some() {
+        if targets.len() > 1 {
+            item.fail("the two port ranges differ in length");
+        }
+        item.note("the host range is not imported: each node gets a free port, which `levelhead status` shows");
+    }
     let number = |port: u16| Template::literal(port.to_string());
-    let single = |target| Port {
-        host: hosts.as_mut().and_then(Iterator::next).map(number).unwrap_or_default(),
-        target: number(target),
-        ..port.clone()
+    let single = |target| {
+        let host = hosts.as_mut().and_then(Iterator::next).map(number).unwrap_or_default();
+        Port { host, target: number(target), ..port.clone() }
     };
-    Ok(targets.map(single).collect())
+    Some(targets.map(single).collect())
 }
 
-fn range(text: &str) -> Option<RangeInclusive<u16>> {
+fn range(text: &str, item: &Node) -> Option<RangeInclusive<u16>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
-    let range = first.trim().parse().ok()?..=last.trim().parse().ok()?;
-    (!range.is_empty() && !range.contains(&0)).then_some(range)
+    match (first.trim().parse(), last.trim().parse()) {
+        (Ok(first @ 1..), Ok(last)) if first <= last => return Some(first..=last),
+        _ => item.fail(SYNTAX),
+    }
+    None
 }

@@ -17,14 +17,13 @@ use reconciler_core::release::Source;
 
 use super::templates;
 use crate::{
-    Imported, command, document,
-    document::{Table, Value},
+    Imported, command,
+    document::{self, Table, Value},
     names,
     site::{Site, Target},
 };
 
 const TEMPLATE: &str = "app";
-const GUNICORN_OPTIONS: &str = "GUNICORN_CMD_ARGS";
 
 pub(super) enum Code {
     Source(Installers),
@@ -57,10 +56,10 @@ impl Application<'_> {
             facts.commands.insert(0, (WEB.to_owned(), String::new()));
         }
         if site.has_domains() && facts.command(WEB).is_none() {
-            let hint = "name that process `web`, or leave out --domain";
+            let message = "Procfile has no `web` process to serve the domain";
             return Err(ImportError::hinted(
-                "Procfile has no `web` process to serve the domain",
-                hint,
+                message,
+                "name that process `web`, or leave out --domain",
             ));
         }
 
@@ -79,22 +78,16 @@ impl Application<'_> {
             facts.guess(WEB, check::DATA, "it keeps nothing in files");
         }
 
-        let env_files = Value::List(vec![
-            Value::optional_file(".env"),
-            Value::optional_file(&facts.secrets_file),
-        ]);
-        let mut root = self.target.root(&names::valid(&names::of_directory(&self.folder.dir)));
-        root.set("env_file", env_files.clone());
-        let mut tables = vec![root];
+        let env_files = Value::list([".env", &facts.secrets_file].map(Value::optional_file));
+        let root = self.target.root(&names::valid(&names::of_directory(&self.folder.dir)));
+        let mut tables = vec![root.with("env_file", env_files.clone())];
         tables.extend(site.tables(&packages, facts.is_image && !site.has_several_hosts()));
 
         // Sharing also lets a new node start before the old one stops.
         let is_shared = facts.commands.len() > 1 || self.is_rails() || has_server;
         for name in mounts.iter().filter_map(|mount| mount.split(':').next()) {
-            let mut volume = Table::new("volume", name);
-            volume.set("host", site.first_host());
-            volume.set("access", is_shared.then(|| Value::text("shared")));
-            tables.push(volume);
+            let volume = Table::new("volume", name).with("host", site.first_host());
+            tables.push(volume.with("access", is_shared.then_some("shared")));
         }
 
         let mut template = Table::new("template", TEMPLATE);
@@ -104,17 +97,15 @@ impl Application<'_> {
             Code::Source(found) => write_source(&mut template, found, self.part, facts),
             Code::Image { file, .. } => contexts.push(write_build(&mut template, file, facts)),
         }
-        template.set_list("boot.volumes", mounts.iter().map(Value::text).collect());
-        template.set("boot.stop_signal", facts.stop_signal.clone().map(Value::Text));
+        template.set("boot.volumes", Value::list(&mounts));
+        template.set("boot.stop_signal", facts.stop_signal.clone());
         template.set("boot.env_file", env_files);
         self.write_variables(&mut template, env, facts);
         tables.push(template);
 
-        let commands = facts.commands.clone();
-        let names: Vec<_> = commands.iter().map(|(name, _)| name.as_str()).collect();
-        let groups = names::assign(&names, &[]);
-        for (name, line) in &commands {
-            tables.extend(self.group(&groups[name.as_str()], line, !mounts.is_empty(), facts));
+        let groups = names::assign(facts.commands.iter().map(|(name, _)| name), &[]);
+        for (name, line) in facts.commands.clone() {
+            tables.extend(self.group(&groups[&name], &line, !mounts.is_empty(), facts));
         }
         Ok(Imported { text: document::render(tables), contexts, ..Imported::default() })
     }
@@ -155,7 +146,8 @@ impl Application<'_> {
             let short = names::valid(base_name(&path));
             let is_taken = mounts.iter().any(|mount| mount.split(':').next() == Some(&short));
             let name = if is_taken { names::valid(&format!("at-{path}")) } else { short };
-            mounts.push(format!("{name}:{path}"));
+            let is_file = facts.is_image && is_database_file(&path);
+            mounts.push(format!("{name}:{path}{}", if is_file { ":file" } else { "" }));
         }
         mounts
     }
@@ -164,12 +156,14 @@ impl Application<'_> {
         let Code::Image { file, .. } = &self.code else {
             return (!path.starts_with('/')).then(|| path.to_owned());
         };
-        let folder = if is_database_file(path) { path.rsplit_once('/')?.0 } else { path };
-        // A volume would hide the next release's code.
-        let has_code = folder != path
-            && self.part.below(folder).any(|file| meaning::ends_in(file, "py rb js ts php"));
-        let place = Path::new(&file.stage().workdir).join(folder);
-        (place.is_absolute() && !has_code).then(|| place.display().to_string())
+        // A database gets its whole folder, unless a volume there would hide the next release's code.
+        let folder = Folder::parent(path);
+        let is_apart = folder != "."
+            && !self.part.below(folder).any(|file| meaning::ends_in(file, "py rb js ts php"));
+        let is_top = Path::new(&file.stage().workdir).starts_with(folder);
+        let path = if is_database_file(path) && is_apart && !is_top { folder } else { path };
+        let place = Path::new(&file.stage().workdir).join(path);
+        place.is_absolute().then(|| place.display().to_string())
     }
 
     fn write_variables(&self, template: &mut Table, mut env: Variables, facts: &mut Facts) {
@@ -181,31 +175,30 @@ impl Application<'_> {
         if self.is_rails() {
             // Nodes share a release's folder, and a container that starts again has the same process id.
             let path = if facts.is_image { "/dev/shm/server.pid" } else { "{attempt}.pid" };
-            env.insert("PIDFILE".to_owned(), Value::text(path));
+            env.insert("PIDFILE".to_owned(), path.into());
         }
         for (name, value) in &facts.env {
             env.entry(name.clone()).or_insert_with(|| Value::Text(command::escaped(value)));
         }
 
         facts.secrets.retain(|name, _| !env.contains_key(name));
-        let references = facts.secrets.iter().filter_map(|(name, kind)| match kind {
-            Secret::Optional => None,
-            Secret::File(path) => Some((name.clone(), Value::Text(format!("file:{path}")))),
-            Secret::Required | Secret::Random | Secret::New => {
-                Some((name.clone(), Value::Text(format!("env:{name}"))))
-            }
-        });
-        template.set_each("boot.env", env.into_iter().collect());
-        template.set_each("boot.secret_env", references.collect());
+        template.set_each("boot.env", env);
+        for (name, kind) in &facts.secrets {
+            let reference = match kind {
+                Secret::Optional => continue,
+                Secret::File(path) => format!("file:{path}"),
+                Secret::Required | Secret::Random | Secret::New => format!("env:{name}"),
+            };
+            template.set(&format!("boot.secret_env.{name}"), reference);
+        }
     }
 
     fn group(&self, name: &str, line: &str, has_volumes: bool, facts: &mut Facts) -> Vec<Table> {
-        let mut group = Table::new("group", name);
-        group.set("extends", Value::text(TEMPLATE));
+        let mut group = Table::new("group", name).with("extends", TEMPLATE);
         if name == RELEASE {
-            group.set("kind", Value::text("job"));
+            group.set("kind", "job");
         } else if facts.command(RELEASE).is_some() {
-            group.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
+            group.set("after", Value::with(RELEASE, "completed"));
         }
         let port = facts.port.or(shell::own_port(line).map(|(port, _)| port));
         if name == WEB && !has_volumes && (facts.is_image || port.is_none()) {
@@ -213,12 +206,11 @@ impl Application<'_> {
         }
         self.write_command(&mut group, name, line, facts);
         if name != WEB {
-            group.set("policy.restart.attempts", (name == RELEASE).then_some(Value::Number(1)));
-            return vec![group];
+            return vec![group.with("policy.restart.attempts", (name == RELEASE).then_some(1))];
         }
 
-        let fixed = port.map(|port| Value::fields([("http", Some(Value::Number(port.into())))]));
-        group.set("boot.ports", fixed.unwrap_or_else(|| Value::texts(["http"])));
+        let fixed = port.map(|port| Value::with("http", i64::from(port)));
+        group.set("boot.ports", fixed.unwrap_or_else(|| Value::list(["http"])));
         self.site.guard(&mut group);
         if facts.is_image {
             return vec![group, self.site.service(WEB, Some("127.0.0.1:8080"))];
@@ -236,81 +228,70 @@ impl Application<'_> {
     }
 
     fn write_command(&self, group: &mut Table, name: &str, line: &str, facts: &Facts) {
-        let mut passed = command::passed_variables(line);
-        passed
-            .retain(|(name, _)| !facts.env.contains_key(name) && !facts.secrets.contains_key(name));
         match &self.code {
             Code::Image { .. } if line.is_empty() => {}
             Code::Image { is_program, .. } => {
-                group.set("boot.entrypoint", is_program.then_some(Value::Flag(false)));
+                group.set("boot.entrypoint", is_program.then_some(false));
                 group.set("boot.command", command::written(line));
             }
             Code::Source(found) if line.is_empty() => {
                 let arguments = command::escaped(found.served.as_deref().unwrap_or_default());
-                let line = format!("{{levelhead}} serve-files {arguments} --port {{port}}");
-                group.set("boot.command", Value::Text(line));
+                group.set(
+                    "boot.command",
+                    format!("{{levelhead}} serve-files {arguments} --port {{port}}"),
+                );
             }
-            Code::Source(_) => {
-                // An old node and its successor may share a folder, and so would share a pid file.
-                let mut written =
-                    format!("{} ", command::escaped(line)).replace(".pid ", "-{attempt}.pid ");
-                written.pop();
-                if name == WEB && shell::own_port(line).is_none() {
-                    written.extend(command::port_argument(line));
-                }
-                group.set("boot.command", command::wrapped(line, written));
-
-                // Given only `PORT`, Gunicorn listens on every interface, where visitors could bypass TLS.
-                let scripts = with_scripts(self.part, line);
-                let has_address =
-                    scripts.split([' ', '=']).any(|word| is_one_of(word, "-b --bind"));
-                if name == WEB
-                    && has_word(&scripts, "gunicorn")
-                    && !has_address
-                    && !facts.variables.contains(GUNICORN_OPTIONS)
-                {
-                    passed.push((
-                        GUNICORN_OPTIONS.to_owned(),
-                        Value::text("--bind=127.0.0.1:{port}"),
-                    ));
-                }
-                // A worker's pool finishes its tasks only if the parent alone gets the signal.
-                if name != WEB && name != RELEASE && !command::is_wrapped(line) {
-                    group.set("boot.stop_target", Value::text("main"));
-                }
-            }
+            Code::Source(_) => self.write_process(group, name, line, facts),
         }
-        group.set_each("boot.env", passed);
+        let is_set = |name| facts.env.contains_key(name) || facts.secrets.contains_key(name);
+        let passed = command::passed_variables(line);
+        group.set_each("boot.env", passed.iter().filter(|(name, _)| !is_set(name)).cloned());
+    }
+
+    fn write_process(&self, group: &mut Table, name: &str, line: &str, facts: &Facts) {
+        // An old node and its successor may share a folder, and so would share a pid file.
+        let written = format!("{} ", command::escaped(line)).replace(".pid ", "-{attempt}.pid ");
+        let needs_port = name == WEB && shell::own_port(line).is_none();
+        let port = if needs_port { command::port_argument(line) } else { "" };
+        group.set("boot.command", command::wrapped(line, &format!("{}{port}", written.trim_end())));
+
+        // Given only `PORT`, Gunicorn listens on every interface, where visitors could bypass TLS.
+        let scripts = with_scripts(self.part, line);
+        let has_address = scripts.split([' ', '=']).any(|word| is_one_of(word, "-b --bind"))
+            || facts.variables.contains("GUNICORN_CMD_ARGS");
+        if name == WEB && has_word(&scripts, "gunicorn") && !has_address {
+            group.set("boot.env.GUNICORN_CMD_ARGS", "--bind=127.0.0.1:{port}");
+        }
+        // A worker's pool finishes its tasks only if the parent alone gets the signal.
+        if name != WEB && name != RELEASE && !command::is_wrapped(line) {
+            group.set("boot.stop_target", "main");
+        }
     }
 }
 
 fn write_source(template: &mut Table, found: &Installers, folder: &Folder, facts: &Facts) {
-    template.set("boot.source", Value::text(&folder.within));
+    template.set("boot.source", &folder.within);
     if !found.commands.is_empty() {
-        let inputs = found
-            .inputs
-            .iter()
-            .filter(|input| *input == EVERYTHING || !found.inputs.contains(EVERYTHING));
+        let has_everything = found.inputs.contains(EVERYTHING);
+        let inputs = found.inputs.iter().filter(|input| *input == EVERYTHING || !has_everything);
         template.set("boot.install.command", script(&found.commands.join("\n")));
-        template.set("boot.install.inputs", Value::texts(inputs));
-        template.set("boot.install.creates", Value::texts(found.creates.iter().copied()));
+        template.set("boot.install.inputs", Value::List(inputs.map(Value::from).collect()));
+        template.set("boot.install.creates", Value::list(found.creates.iter().copied()));
     }
 
     if !found.setup.is_empty() {
         // A build may load settings that insist on a database, though it runs before there is one.
-        let urls = facts
-            .databases
-            .iter()
-            .flat_map(|engine| templates::unreachable_variables(*engine, facts));
+        let urls =
+            facts.databases.iter().flat_map(|it| templates::unreachable_variables(*it, facts));
         let files = facts.sqlite.iter().map(|(name, (value, _))| (name.clone(), value.clone()));
-        let exports = urls
-            .chain(files)
-            .map(|(name, value)| format!("export {name}={}", shell_words::quote(&value)));
+        let export =
+            |(name, value): (_, String)| format!("export {name}={}", shell_words::quote(&value));
+        let exports = urls.chain(files).map(export);
         let lines: Vec<_> = exports.chain(found.setup.clone()).collect();
         template.set("boot.setup", script(&lines.join("\n")));
     }
     if !found.commands.is_empty() || !found.setup.is_empty() {
-        template.set("boot.setup_env", Value::text(Source::ALL_VARIABLES));
+        template.set("boot.setup_env", Source::ALL_VARIABLES);
     }
 }
 
@@ -329,19 +310,19 @@ fn write_build(template: &mut Table, file: &Dockerfile, facts: &Facts) -> Build 
     }
 
     if file.name().is_none() && file.target.is_none() && args.is_empty() {
-        template.set("shape.build", Value::text(&file.context));
+        template.set("shape.build", &file.context);
     } else {
-        template.set("shape.build.context", Value::text(&file.context));
-        template.set("shape.build.dockerfile", file.name().map(Value::Text));
-        template.set("shape.build.target", file.target.clone().map(Value::Text));
-        template.set_each("shape.build.args", args.into_iter().collect());
+        template.set("shape.build.context", &file.context);
+        template.set("shape.build.dockerfile", file.name());
+        template.set("shape.build.target", file.target.clone());
+        template.set_each("shape.build.args", args);
     }
     Build { context: file.context.clone(), dockerfile: file.name(), ..Build::default() }
 }
 
 fn script(lines: &str) -> Value {
     if lines.contains('\n') {
-        return Value::texts(["sh", "-ec", &command::escaped(&format!("{lines}\n"))]);
+        return Value::list(["sh", "-ec", &command::escaped(&format!("{lines}\n"))]);
     }
     command::written(lines)
 }

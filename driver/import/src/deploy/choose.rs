@@ -51,7 +51,7 @@ pub(crate) fn start(
 
     let (part, code) = match input {
         Input::Compose(stack) => {
-            let imported = stack.deploy(folder, site, target, facts)?;
+            let imported = stack.deploy(folder, target, facts)?;
             return Ok(report::of_site(databases::add(imported, facts)?, folder, facts));
         }
         Input::Dockerfile(file) => (folder.inside(file.application()), Some(file)),
@@ -115,8 +115,8 @@ fn choose(
         let can_build = !dockerfiles.is_empty()
             || (!sources.is_empty() && languages::unsupported(folder).is_none());
         if stack.files.iter().any(|file| has_word(file, meaning::PRODUCTION))
-            || (!has_platform && !stack.own_services(folder, dockerfiles.first()).is_empty())
-            || (!can_build && (sources.is_empty() || stack.runs_published_image(folder)))
+            || (!has_platform && !stack.own(folder, dockerfiles.first()).is_empty())
+            || (!can_build && (sources.is_empty() || stack.runs_published_image()))
         {
             return Ok(Input::Compose(Box::new(stack)));
         }

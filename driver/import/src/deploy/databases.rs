@@ -13,8 +13,8 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike};
 
 use super::{report, templates};
 use crate::{
-    Imported, document,
-    document::{Table, Value},
+    Imported,
+    document::{self, Table, Value},
 };
 
 /// The longest chain of templates that is followed.
@@ -131,7 +131,7 @@ impl File {
 
         let mut group = Table::new("group", name);
         let is_beside = containers > 0 || from_package || !hosts.is_empty();
-        group.set("provider", (is_beside && !provider.is_empty()).then(|| Value::text(&provider)));
+        group.set("provider", (is_beside && !provider.is_empty()).then_some(&provider));
         let keys = if from_package { templates::POSTGRES_OF_PACKAGE } else { container };
         let common = format!(
             "boot.secret_env.{password} = \"env:{password}\"\nboot.stop_grace = \"2m\"\npolicy.timeouts.cancel = \"3m\"\n"
@@ -305,16 +305,8 @@ impl File {
 
 /// The archives go to a second host if there is one.
 fn volume(name: &str, hosts: &[(String, String)]) -> Table {
-    let host = |index: usize| hosts.get(index).map(|(name, _)| Value::text(name));
-    let mut volume = Table::new("volume", name);
-    volume.set("host", host(0));
-    let backup = Value::fields([
-        ("schedule", Some(Value::text("0 3 * * *"))),
-        ("stop", Some(Value::Flag(true))),
-        ("keep", Some(Value::Number(7))),
-        ("host", host(1)),
-        ("to", host(1).is_none().then(|| Value::text("backups"))),
-    ]);
-    volume.set("backup", backup);
-    volume
+    let host = |index: usize| hosts.get(index).map(|(name, _)| name);
+    let backup = Value::with("schedule", "0 3 * * *").and("stop", true).and("keep", 7);
+    let backup = backup.and("host", host(1)).and("to", host(1).is_none().then_some("backups"));
+    Table::new("volume", name).with("host", host(0)).with("backup", backup)
 }

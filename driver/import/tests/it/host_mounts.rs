@@ -83,10 +83,22 @@ fn files_that_the_image_lacks_are_sent_without_secrets() {
 
 #[test]
 fn a_mount_that_cannot_be_carried_over_is_left_to_the_user() {
-    for mount in ["..:/up", "~:/h", "~/.ssh:/keys", "./a.db:/app/a.db", "./no.conf:/a.conf"] {
+    for mount in ["..:/up", "~:/h", "~/.ssh:/keys", "./no.conf:/a.conf"] {
         let service = format!("web: {{build: ., volumes: ['{mount}']}}");
         let (found, notes) = deploy(&service, &[COPY_ALL, ("a.db", "x")], &[]);
         assert_eq!(found, "", "{mount}");
         assert_has(&notes, &["is not mounted: "]);
     }
+}
+
+#[test]
+fn a_database_file_gets_a_volume_of_its_own() {
+    let service = "web: {build: ., volumes: ['./a.db:/app/site.db']}";
+    for files in [&[COPY_ALL, ("a.db", "x")][..], &[COPY_ALL]] {
+        assert_eq!(deploy(service, files, &[]).0, "volumes [a-db:/app/site.db:file]");
+    }
+
+    let project = Project::new();
+    project.write(&[COPY_ALL, ("compose.yaml", &format!("services:\n  {service}"))]);
+    assert_has(&project.site_from(&["Dockerfile"]).unwrap(), &[":/app/site.db:file"]);
 }

@@ -299,7 +299,7 @@ fn an_sqlite_file_keeps_its_volume_beside_a_database_server() {
         &[":notes.db\"", "access = \"shared\"", "[group.postgres]"],
         &[],
     );
-    assert_site(&[django, settings, IMAGE], &["each deploy would start without this data"], &[]);
+    assert_site(&[django, settings, IMAGE], &[":/app/notes.db:file"], &[]);
     let named = (".env.example", "DB_NAME=notes.db");
     assert_site(&[server, named, procfile], &["{volume:sqlite}/notes.db", "[group.postgres]"], &[]);
 

@@ -36,7 +36,7 @@ fn a_procfile_runs_from_its_source_on_every_host() {
             "{ name = \"host_2\", address = \"me@a.test:2222\" }",
             "[driver]\nhost = \"a.test\"",
             "[ingress]\nhosts = [\"a.test\", \"host_2\"]",
-            "[deploy]\natomic = true\nstrict = true\nenv = \"server\"",
+            "[deploy]\natomic = true\nstrict = true\nenv = \"server\"\nkeep_databases = true",
             "[template.app]\nprovider = \"servers\"\nboot.source = \".\"",
             "extends = \"app\"\ncount = 2",
             "policy.update.observation = \"5s\"",

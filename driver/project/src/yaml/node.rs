@@ -1,12 +1,13 @@
 //! One value of a YAML file. Reading a node marks it as used.
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::{Cell, OnceCell, RefCell},
     fmt,
     path::PathBuf,
     rc::Rc,
 };
 
+use super::Variables;
 use crate::outcome::{ImportError, Rank, Result};
 
 /// The most that all files may hold once aliases and `extends` are expanded.
@@ -15,16 +16,25 @@ const EXPANDED_BYTES_MAX: usize = 8 << 20;
 const NODE_BYTES: usize = 32;
 
 /// The file that a node comes from.
-#[derive(Debug)]
+#[derive(Clone, Default)]
 pub struct Origin {
     pub path: PathBuf,
     /// The directory at which its relative paths start, as seen from the project's directory.
     pub base: PathBuf,
     /// The env files of the `include` entries that lead to it, the outermost first.
     pub env_files: Vec<String>,
+    pub variables: Rc<Variables>,
+    /// The first error in any file of the project.
+    pub error: Rc<OnceCell<ImportError>>,
 }
 
-#[derive(Clone, Debug)]
+impl Origin {
+    pub fn check(&self) -> Result<()> {
+        self.error.get().cloned().map_or(Ok(()), Err)
+    }
+}
+
+#[derive(Clone)]
 pub enum Content {
     Null,
     /// Any other scalar, as it is written.
@@ -43,7 +53,7 @@ pub enum Merge {
     Remove,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Node {
     pub origin: Rc<Origin>,
     pub line: usize,
@@ -92,10 +102,15 @@ impl Node {
 
     /// The text at a path of keys, or an empty one. Nothing is marked.
     pub fn text_at(&self, path: &[&str]) -> &str {
-        path.iter()
-            .try_fold(self, |node, key| node.peek(key))
-            .and_then(Self::peek_text)
-            .unwrap_or_default()
+        self.peek_at(path).and_then(Self::peek_text).unwrap_or_default()
+    }
+
+    pub fn peek_at(&self, path: &[&str]) -> Option<&Self> {
+        path.iter().try_fold(self, |node, key| node.peek(key))
+    }
+
+    pub fn has(&self, key: &str) -> bool {
+        self.peek(key).is_some()
     }
 
     pub fn children_of(&self, key: &str) -> &[Self] {
@@ -112,6 +127,10 @@ impl Node {
             Content::List(children) | Content::Map(children) => children,
             Content::Null | Content::Text(_) => &mut [],
         }
+    }
+
+    pub fn children_of_mut(&mut self, key: &str) -> &mut [Self] {
+        self.peek_mut(key).map(Self::children_mut).unwrap_or_default()
     }
 
     pub fn peek_mut(&mut self, key: &str) -> Option<&mut Self> {
@@ -162,6 +181,10 @@ impl Node {
         matches!(self.content, Content::Text(_))
     }
 
+    pub const fn is_list(&self) -> bool {
+        matches!(self.content, Content::List(_))
+    }
+
     pub const fn is_map(&self) -> bool {
         matches!(self.content, Content::Map(_))
     }
@@ -177,55 +200,58 @@ impl Node {
         Some(child)
     }
 
-    /// The mapping at a path of keys.
-    pub fn section(&self, path: &[&str]) -> Result<Option<&Self>> {
-        let mut node = self;
-        for key in path {
-            let Some(child) = node.get(key) else { return Ok(None) };
-            child.entries()?;
-            node = child;
-        }
-        Ok(Some(node))
+    /// The value at a path of keys.
+    pub fn get_at(&self, path: &[&str]) -> Option<&Self> {
+        path.iter().try_fold(self, |node, key| node.as_map().get(key))
     }
 
     /// The entry `key`, which must be there.
-    pub fn require(&self, key: &str) -> Result<&Self> {
-        self.entries()?;
-        self.get(key).ok_or_else(|| self.error(format!("{} needs `{key}`", self.subject())))
+    pub fn require(&self, key: &str) -> &Self {
+        self.as_map().get(key).unwrap_or_else(|| {
+            self.fail(format!("{} needs `{key}`", self.subject()));
+            self
+        })
     }
 
-    pub fn text(&self) -> Result<&str> {
-        self.is_used.set(true);
-        let Content::Text(text) = &self.content else {
-            return Err(self.wrong_type("a string or a number"));
-        };
-        Ok(text)
+    /// The entry `key` of the long form, or the node itself if it is in the short form.
+    pub fn or_entry(&self, key: &str) -> &Self {
+        if self.is_map() { self.require(key) } else { self }
     }
 
-    pub fn items(&self) -> Result<&[Self]> {
-        self.is_used.set(true);
-        let Content::List(items) = &self.content else { return Err(self.wrong_type("a list")) };
-        Ok(items)
+    /// Checks that it is a mapping. Null is an empty one.
+    pub fn as_map(&self) -> &Self {
+        self.must_be(self.is_map() || self.is_null(), "a mapping")
     }
 
-    /// The entries of a mapping. Null is an empty one.
-    pub fn entries(&self) -> Result<&[Self]> {
-        self.is_used.set(true);
-        if self.is_map() || self.is_null() {
-            Ok(self.children())
-        } else {
-            Err(self.wrong_type("a mapping"))
-        }
+    pub fn text(&self) -> &str {
+        self.must_be(self.is_text(), "a string or a number").text_at(&[])
+    }
+
+    pub fn items(&self) -> &[Self] {
+        self.must_be(self.is_list(), "a list").children()
     }
 
     /// The items of the list `key`, if there is one.
-    pub fn items_of(&self, key: &str) -> Result<&[Self]> {
-        self.get(key).map_or(Ok(&[]), Self::items)
+    pub fn items_of(&self, key: &str) -> &[Self] {
+        self.get(key).map_or(&[], Self::items)
+    }
+
+    /// The same, where one text may stand for a list.
+    pub fn one_or_more(&self, key: &str) -> &[Self] {
+        match self.get(key) {
+            Some(one) if one.is_text() => std::slice::from_ref(one),
+            Some(_) | None => self.items_of(key),
+        }
     }
 
     /// The entries of the mapping `key`, if there is one.
-    pub fn entries_of(&self, key: &str) -> Result<&[Self]> {
-        self.get(key).map_or(Ok(&[]), Self::entries)
+    pub fn entries_of(&self, key: &str) -> &[Self] {
+        self.get(key).map_or(&[], |node| node.as_map().children())
+    }
+
+    /// True for an extension that is there only for its aliases.
+    pub fn is_anchor_only(&self) -> bool {
+        self.key.starts_with("x-") && self.is_anchored
     }
 
     pub fn is_used(&self) -> bool {
@@ -262,8 +288,18 @@ impl Node {
         ImportError::at(&self.origin.path, self.line, message)
     }
 
-    pub fn wrong_type(&self, wanted: &str) -> ImportError {
-        self.error(format!("{} must be {wanted}", self.subject()))
+    /// Records an error, unless there is an earlier one.
+    pub fn fail(&self, message: impl fmt::Display) {
+        self.origin.error.get_or_init(|| self.error(message));
+    }
+
+    /// Marks the node as used, and fails if it is not of the type `wanted`.
+    pub fn must_be(&self, is_right: bool, wanted: &str) -> &Self {
+        self.is_used.set(true);
+        if !is_right {
+            self.fail(format!("{} must be {wanted}", self.subject()));
+        }
+        self
     }
 
     fn subject(&self) -> String {
@@ -276,8 +312,8 @@ impl Node {
     }
 
     fn bytes(&self) -> usize {
-        let text = if let Content::Text(text) = &self.content { text.len() } else { 0 };
-        NODE_BYTES + self.key.len() + text + self.children().iter().map(Self::bytes).sum::<usize>()
+        let inner: usize = self.children().iter().map(Self::bytes).sum();
+        NODE_BYTES + self.key.len() + self.text_at(&[]).len() + inner
     }
 }
 
@@ -292,10 +328,8 @@ impl Budget {
     pub fn spend(&mut self, node: &Node, place: &Node) -> Result<()> {
         self.spent += node.bytes();
         if self.spent > EXPANDED_BYTES_MAX {
-            let limit = EXPANDED_BYTES_MAX >> 20;
-            return Err(place.error(format!(
-                "the file expands to more than {limit} MiB; check its aliases and `extends`"
-            )));
+            let message = "the file expands to more than 8 MiB; check its aliases and `extends`";
+            return Err(place.error(message));
         }
         Ok(())
     }

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use driver_project::{
-    Engine, Facts, RELEASE, Secret, check,
+    Engine, Facts, Folder, RELEASE, Secret, check,
     dockerfile::{Dockerfile, with_scripts},
+    env_files::is_database_file,
     frameworks,
     meaning::{DEVELOPMENT, base_name, ends_in, has_word, is_for_development, is_one_of},
     platforms,
@@ -13,172 +14,155 @@ use driver_project::{
 
 use super::{
     credentials::reference,
-    roles::{self, Reader, Role, has_variable, services_mut},
+    roles::{self, Role, Service},
 };
-use crate::{compose::convert::Front, names};
+use crate::{compose::Front, names};
 
 /// The keys of a service that its migration needs too.
 const INHERITED: &str = "build depends_on env_file environment secrets user volumes working_dir";
 
 /// The Dockerfile of a service, or the one that takes its place if it is for development.
-pub(super) fn for_production(service: &Node, reader: Reader<'_>) -> Option<Dockerfile> {
-    let file = reader.dockerfile(service)?;
+pub(super) fn for_production(service: &Service, folder: &Folder) -> Option<Dockerfile> {
+    let file = service.dockerfile.clone()?;
     if !has_word(&file.path, DEVELOPMENT) && !has_word(&file.stage().name, DEVELOPMENT) {
         return Some(file);
     }
-    let beside = ["Dockerfile.prod", "Dockerfile.production", "Dockerfile"]
-        .map(|name| format!("{}/{name}", file.context));
-    let mut paths =
-        [&file.path].into_iter().filter(|path| !has_word(path, DEVELOPMENT)).chain(&beside);
-    let other = Dockerfile::read(reader.folder, paths.find(|path| reader.folder.has(path))?);
-    Some(Dockerfile { context: file.context, ..other })
+    let beside =
+        [".prod", ".production", ""].map(|end| format!("{}/Dockerfile{end}", file.context));
+    let own = Some(&file.path).filter(|path| !has_word(path, DEVELOPMENT));
+    let other = own.into_iter().chain(&beside).find(|path| folder.has(path))?;
+    Some(Dockerfile { context: file.context.clone(), ..Dockerfile::read(folder, other) })
 }
 
-/// Replaces builds, commands and modes for development. The `published` services get the build of `checkout`.
-pub(super) fn use_own_code(
-    root: &mut Node,
-    published: &[String],
-    checkout: Option<&Dockerfile>,
-    reader: Reader<'_>,
-    facts: &mut Facts,
-) {
-    let source = root.origin.path.display().to_string();
-    for service in services_mut(root) {
-        let name = service.key.clone();
-        let mut better = for_production(service, reader);
-        if let Some(file) =
-            checkout.filter(|_| published.contains(&name) && service.peek("build").is_none())
-        {
-            let image = reader.image(service);
-            let check = "if that is another program, repeat this with --from and the Dockerfile";
-            facts.guess(&source, check, format!("the image {image} of {name} is this project, so the checkout is built in its place"));
-            let stage = file.stages.iter().any(|stage| stage.name == image).then_some(image);
-            better = Some(Dockerfile { target: stage.or(file.target.clone()), ..file.clone() });
-            service.retain(|entry| entry.key != "image");
-            let up = "../".repeat(service.origin.base.components().count());
-            service.put_text(&["build", "context"], up + &file.context);
-        }
-        let Some(file) = better.or(reader.dockerfile(service)) else { continue };
-        facts.read_files.push(file.path.clone());
-        if reader
-            .dockerfile(service)
-            .is_some_and(|given| (&given.path, &given.target) != (&file.path, &file.target))
-        {
-            facts.guess(&file.path, check::BUILD, format!("it builds {name} for production"));
-            service.put(&["build", "dockerfile"], file.name().map_or(Content::Null, Content::Text));
-            service.put(
-                &["build", "target"],
-                file.target.clone().map_or(Content::Null, Content::Text),
-            );
-        }
+/// `path`, which starts at the project's folder, as the file of `service` would write it.
+fn from_file_of(service: &Node, path: &str) -> String {
+    "../".repeat(service.origin.base.components().count()) + path
+}
 
-        let stage = file.stage();
-        let given = roles::command_of(service);
-        if is_for_development(&given)
-            && stage.has_command()
-            && !is_for_development(&stage.command)
-            && service.peek("ports").is_some()
-        {
-            service.retain(|entry| !is_one_of(&entry.key, "command entrypoint"));
-            facts.guess(
-                &source,
-                check::BUILD,
-                format!("the image's command replaces that of {name}, which is for development"),
-            );
-        } else if is_for_development(if given.is_empty() { &stage.command } else { &given }) {
-            facts.warn(&source, format!("{name} runs a command for development; change its `boot.command` before you deploy"));
-        }
+fn set_build(service: &mut Node, file: &Dockerfile) {
+    service.put(&["build", "dockerfile"], file.name().map_or(Content::Null, Content::Text));
+    service.put(&["build", "target"], file.target.clone().map_or(Content::Null, Content::Text));
+}
 
-        for entry in service.peek_mut("environment").map(Node::children_mut).unwrap_or_default() {
-            let value = reader.value(entry, &[]);
-            if !ends_in(&entry.key, "env environment mode module active settings")
-                || !has_word(&value, DEVELOPMENT)
-            {
-                continue;
-            }
-            if let Some(own) = stage.env.get(&entry.key).filter(|own| !has_word(own, DEVELOPMENT)) {
-                facts.took(&file.path, format!("{}={own} in place of {value}", entry.key));
-                entry.put_text(&[], own.replace('$', "$$"));
-            } else if !ends_in(&entry.key, "env environment") {
-                facts.warn(&source, format!("{}={value} of {name} seems to be for development; change it before you deploy", entry.key));
-            }
+/// Builds `checkout` in place of the service's published image.
+pub(super) fn build_checkout(service: &mut Node, checkout: &Dockerfile, facts: &mut Facts) {
+    if service.has("build") {
+        return;
+    }
+    let image = base_name(&service.value_at(&["image"])).to_owned();
+    let check = "if that is another program, repeat this with --from and the Dockerfile";
+    let guess = format!(
+        "the image {image} of {} is this project, so the checkout is built in its place",
+        service.key
+    );
+    facts.guess(&service.origin.path.display().to_string(), check, guess);
+
+    let stage = checkout.stages.iter().any(|stage| stage.name == image).then_some(image);
+    service.retain(|entry| entry.key != "image");
+    service.put_text(&["build", "context"], from_file_of(service, &checkout.context));
+    set_build(
+        service,
+        &Dockerfile { target: stage.or(checkout.target.clone()), ..checkout.clone() },
+    );
+}
+
+/// Replaces a build, a command and modes for development.
+pub(super) fn use_production(node: &mut Node, folder: &Folder, facts: &mut Facts) {
+    let source = node.origin.path.display().to_string();
+    let service = Service::read(node, folder);
+    let name = &service.key;
+    let Some(given) = &service.dockerfile else { return };
+    let file = for_production(&service, folder).unwrap_or(given.clone());
+    facts.read_files.push(file.path.clone());
+    if given.path != file.path || given.target != file.target {
+        facts.guess(&file.path, check::BUILD, format!("it builds {name} for production"));
+        set_build(node, &file);
+    }
+
+    let stage = file.stage();
+    let command = service.command();
+    let has_better = stage.has_command() && !is_for_development(&stage.command);
+    if is_for_development(&command) && has_better && service.has("ports") {
+        node.retain(|entry| !is_one_of(&entry.key, "command entrypoint"));
+        let guess =
+            format!("the image's command replaces that of {name}, which is for development");
+        facts.guess(&source, check::BUILD, guess);
+    } else if is_for_development(if command.is_empty() { &stage.command } else { &command }) {
+        facts.warn(
+            &source,
+            format!(
+                "{name} runs a command for development; change its `boot.command` before you deploy"
+            ),
+        );
+    }
+
+    for entry in node.children_of_mut("environment") {
+        let key = entry.key.clone();
+        let value = entry.value_at(&[]);
+        if !ends_in(&key, "env environment mode module active settings")
+            || !has_word(&value, DEVELOPMENT)
+        {
+            continue;
+        }
+        if let Some(own) = stage.env.get(&key).filter(|own| !has_word(own, DEVELOPMENT)) {
+            facts.took(&file.path, format!("{key}={own} in place of {value}"));
+            entry.put_text(&[], own.replace('$', "$$"));
+        } else if !ends_in(&key, "env environment") {
+            facts.warn(&source, format!("{key}={value} of {name} seems to be for development; change it before you deploy"));
         }
     }
 }
 
 /// Gives the services that are built like the site's application what the project's other files say.
-pub(super) fn add_facts(root: &mut Node, front: &Front, reader: Reader<'_>, facts: &mut Facts) {
+pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: &mut Facts) {
     let source = root.origin.path.display().to_string();
-    let all = root.children_of("services").to_vec();
-    let server = all
-        .iter()
-        .find(|service| service.key == front.service && reader.role(service) == Role::WebServer);
-    let sites = all.iter().filter(|service| {
-        service.key == front.service
-            || server.is_some_and(|server| {
-                reader.role(service) == Role::Application && roles::depends_on(server, &service.key)
-            })
+    let all = roles::services(root, folder);
+    let Some(first) = all.iter().find(|it| Some(&it.key) == front.service.as_ref()) else { return };
+    let is_behind = |it: &Service| front.ports.contains_key(&it.key) || first.depends_on(it);
+    let behind = all.iter().filter(|it| {
+        first.role == Role::WebServer && it.role == Role::Application && is_behind(it)
     });
-    let Some(main) =
-        sites.min_by_key(|service| (!reader.is_own(service), service.key == front.service))
-    else {
-        return;
-    };
+    let main = behind.min_by_key(|service| !service.is_own()).unwrap_or(first);
+
     // The settings of Django may take any text for true, even the "0" of their own example.
     let given = main.children_of("environment").iter().map(|entry| entry.key.clone());
     facts.settled.extend(given.filter(|name| !ends_in(name, "debug")));
     facts.is_stack = true;
     facts.is_image = true;
     facts.has_public_port = main.text_at(&["network_mode"]) == "host";
-
-    facts.has_declared_data = reader
-        .mounts(main)
-        .iter()
-        .any(|(source, _)| !source.is_empty() && reader.folder.below(source).next().is_none());
-    let images = all.iter().map(|service| service.text_at(&["image"]));
-    facts.databases.extend(images.filter_map(|image| Engine::named(base_name(image))));
-
-    platforms::heroku(reader.folder, facts);
+    facts.has_declared_data = main.mounts.iter().any(|(source, _)| !folder.has_files(source));
+    facts.databases.extend(all.iter().filter_map(|service| Engine::named(&service.image)));
+    platforms::heroku(folder, facts);
     // The Compose file has all other databases, so none is guessed.
     facts.provided.extend([Engine::Postgres, Engine::Redis]);
-    let file = reader.dockerfile(main);
+
     let mut migration = None;
-    if let Some(file) = &file {
-        let stage = file.stage();
-        let commands: Vec<_> =
-            all.iter().map(roles::command_of).chain([stage.entrypoint, stage.command]).collect();
-        let scripts = with_scripts(reader.folder, &commands.join(" "));
+    let stage = main.dockerfile.as_ref().map(Dockerfile::stage).unwrap_or_default();
+    if let Some(file) = &main.dockerfile {
+        let commands = all.iter().map(Service::command).chain([stage.entrypoint, stage.command]);
+        let scripts = with_scripts(folder, &commands.collect::<Vec<_>>().join(" "));
         file.add_facts(facts);
-        migration = frameworks::read(
-            &reader.folder.inside(file.application()),
-            Some(file),
-            &scripts,
-            facts,
-        );
+        migration =
+            frameworks::read(&folder.inside(file.application()), Some(file), &scripts, facts);
     } else {
-        let image = reader.value(main, &["image"]);
+        let image = main.value_at(&["image"]);
         facts.warn(&source, format!("{} runs the published image {image}, so changes in this folder are not deployed; for those, give it a `build`", main.key));
         frameworks::trust(&source, frameworks::TRUST_OF_PYTHON, facts);
     }
-    facts.secrets.retain(|name, _| {
-        !has_variable(main, name) && !has_variable(main, &format!("{name}_FILE"))
-    });
+    facts
+        .secrets
+        .retain(|name, _| !main.has_variable(name) && !main.has_variable(&format!("{name}_FILE")));
 
-    let workdir = file.as_ref().map(|file| file.stage().workdir).unwrap_or_default();
-    let is_alike = |service: &Node| {
-        service.key == main.key
-            || file
-                .as_ref()
-                .zip(reader.dockerfile(service))
-                .is_some_and(|(own, other)| own.path == other.path)
-    };
-    for service in services_mut(root).iter_mut().filter(|service| is_alike(service)) {
-        add_to(service, &workdir, reader, facts);
+    let path_of = |service: &Service| service.dockerfile.as_ref().map(|file| file.path.clone());
+    for (node, service) in root.children_of_mut("services").iter_mut().zip(&all) {
+        if service.key == main.key || (service.has("build") && path_of(service) == path_of(main)) {
+            add_to(node, service, &stage.workdir, facts);
+        }
     }
 
-    let job = root.children_of("services").iter().find(|service| service.key == main.key).cloned();
-    if let Some(((source, line), mut job)) =
-        migration.zip(job).filter(|_| all.iter().all(|service| service.key != RELEASE))
+    if let Some((source, line)) = migration
+        && root.peek_at(&["services", RELEASE]).is_none()
+        && let Some(mut job) = root.peek_at(&["services", &main.key]).cloned()
     {
         job.retain(|entry| is_one_of(&entry.key, INHERITED));
         job.put_text(&["command"], line);
@@ -192,36 +176,31 @@ pub(super) fn add_facts(root: &mut Node, front: &Front, reader: Reader<'_>, fact
     }
 }
 
-/// Adds the variables and the volumes of `facts` that the service lacks.
-fn add_to(service: &mut Node, workdir: &str, reader: Reader<'_>, facts: &Facts) {
+/// Adds to `node` the variables and the volumes of `facts` that `service` lacks.
+fn add_to(node: &mut Node, service: &Service, workdir: &str, facts: &Facts) {
     let plain = facts.env.iter().map(|(name, value)| (name, value.replace('$', "$$")));
     let secrets =
-        facts.secrets.iter().filter(|(_, kind)| matches!(kind, Secret::Required | Secret::Random));
+        facts.secrets.iter().filter(|(_, it)| matches!(it, Secret::Required | Secret::Random));
     for (name, value) in plain.chain(secrets.map(|(name, _)| (name, reference(name)))) {
-        if !has_variable(service, name) || value.is_empty() {
-            service.put_text(&["environment", name], value);
+        if !service.has_variable(name) || value.is_empty() {
+            node.put_text(&["environment", name], value);
         }
     }
 
     // It has the passwords that the other services get, and the secrets that the user adds.
-    let mut own = service.sibling("", Content::Null);
-    own.put_text(
-        &["path"],
-        "../".repeat(service.origin.base.components().count()) + &facts.secrets_file,
-    );
+    let mut own = node.sibling("", Content::Null);
+    own.put_text(&["path"], from_file_of(node, &facts.secrets_file));
     own.put_text(&["required"], "false");
-    service.push("env_file", own.content);
+    node.push("env_file", own.content);
 
     // In development, a mount of the code kept this data.
-    let mut kept = reader.mounts(service);
-    kept.retain(|(source, _)| !is_one_of(source, ". ./"));
     for path in facts.data.iter().map(|path| Path::new(workdir).join(path)) {
-        let is_kept = kept
-            .iter()
-            .any(|(_, target)| path.starts_with(target) || Path::new(target).starts_with(&path));
-        if !is_kept && path.is_absolute() && path.extension().is_none() {
-            let path = path.display().to_string();
-            service.push("volumes", Content::Text(format!("{}:{path}", names::valid(&path))));
+        let mut kept = service.mounts.iter().filter(|(source, _)| !roles::is_code(source));
+        let is_kept = kept.any(|(_, it)| path.starts_with(it) || Path::new(it).starts_with(&path));
+        let path = path.display().to_string();
+        if !is_kept && path.starts_with('/') {
+            let option = if is_database_file(&path) { ":file" } else { "" };
+            node.push("volumes", Content::Text(format!("{}:{path}{option}", names::valid(&path))));
         }
     }
 }

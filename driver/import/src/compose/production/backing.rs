@@ -2,16 +2,10 @@
 
 use std::path::Path;
 
-use driver_config::parse::source::Source;
-use driver_project::{Folder, outcome::Result, yaml::Node};
+use driver_project::{Folder, yaml::Node};
 
-use super::roles::{self, Reader, Role};
-use crate::{
-    Imported,
-    compose::{convert, load, project::Project},
-    site::Target,
-    variables::Variables,
-};
+use super::roles::{self, Role, Service};
+use crate::{compose::project::Project, site::Target};
 
 /// A service that runs beside the processes.
 pub(crate) struct Backing {
@@ -23,9 +17,8 @@ pub(crate) struct Backing {
     pub(crate) has_port: bool,
 }
 
+#[derive(Default)]
 pub(crate) struct Split {
-    /// `None` if no service is left.
-    pub(crate) imported: Option<Imported>,
     pub(crate) services: Vec<Backing>,
     /// The services that run the project itself, and were left out.
     pub(crate) replaced: Vec<String>,
@@ -33,49 +26,26 @@ pub(crate) struct Split {
     pub(crate) builds_project: bool,
 }
 
-/// Converts the services that the `processes` of a Procfile do not replace.
-pub(crate) fn split(
-    sources: &[Source],
-    directory: &Path,
-    variables: &Variables,
-    target: Target<'_>,
-    processes: &[&str],
-) -> Result<Split> {
-    let mut root = load::load(sources, directory, variables)?;
-    let folder = Folder::open(directory, &[]);
-    let reader = Reader { folder: &folder, variables };
-    let all = root.children_of("services");
-    let is_built = |service: &Node| reader.is_own(service);
-    let builds_project = all.iter().any(is_built);
-    let mut replaced: Vec<String> = Vec::new();
-    for service in all.iter().filter(|service| reader.role(service) != Role::Store) {
-        let is_front = matches!(reader.role(service), Role::Gateway | Role::WebServer);
-        if is_built(service)
-            || processes.contains(&service.key.as_str())
-            || (is_front && builds_project)
-        {
-            replaced.push(service.key.clone());
+/// Removes from `root` the services that the `processes` of a Procfile replace.
+pub(crate) fn split(root: &mut Node, dir: &Path, target: Target<'_>, processes: &[&str]) -> Split {
+    let folder = &Folder::open(dir, &[]);
+    let all = roles::services(root, folder);
+    let mut split = Split { builds_project: all.iter().any(Service::is_own), ..Split::default() };
+    for service in all.iter().filter(|service| service.role != Role::Store) {
+        let is_front =
+            matches!(service.role, Role::Gateway | Role::WebServer) && split.builds_project;
+        if service.is_own() || is_front || processes.contains(&service.key.as_str()) {
+            roles::remove(root, &service.key);
+            split.replaced.push(service.key.clone());
         }
     }
-    for name in &replaced {
-        roles::remove(&mut root, name);
+
+    // A service of another profile has no node.
+    for kept in Project::read(root, dir, target).services.into_iter().filter(|it| it.is_enabled()) {
+        let Service { role, image, .. } = Service::read(kept.node, folder);
+        let has_port = kept.node.has("ports") || kept.node.text_at(&["network_mode"]) == "host";
+        let is_store = role == Role::Store;
+        split.services.push(Backing { group: kept.group, image, is_store, has_port });
     }
-    if root.children_of("services").is_empty() {
-        return Ok(Split { imported: None, services: Vec::new(), replaced, builds_project });
-    }
-    let mut services = Vec::new();
-    for service in Project::read(&root, directory, &[], variables, target)?.services {
-        // A service of another profile has no node.
-        if service.count != Some(crate::document::Value::Number(0)) {
-            services.push(Backing {
-                image: reader.image(service.node),
-                is_store: reader.role(service.node) == Role::Store,
-                has_port: service.node.peek("ports").is_some()
-                    || service.node.text_at(&["network_mode"]) == "host",
-                group: service.group,
-            });
-        }
-    }
-    let imported = convert::write(&root, directory, &[], variables, target, None)?;
-    Ok(Split { imported: Some(imported), services, replaced, builds_project })
+    split
 }

@@ -1,6 +1,6 @@
 //! Tells a project's own services from the databases, proxies and tools beside them.
 
-use std::path::Path;
+use std::{ops::Deref, path::Path};
 
 use driver_project::{
     Engine, Folder,
@@ -8,8 +8,7 @@ use driver_project::{
     meaning::{base_name, ends_in, has_word, http_port, is_one_of, leading_port},
     yaml::Node,
 };
-
-use crate::variables::Variables;
+use driver_sections::Build;
 
 const STORES: &str = "cassandra clickhouse cockroach couchdb elasticsearch etcd influxdb kafka keycloak keydb localstack meilisearch memcached minio mongo mongodb nats neo4j opensearch pgbouncer rabbitmq solr typesense zookeeper";
 const TOOLS: &str = "adminer cloudbeaver dozzle mailcatcher maildev mailhog mailpit mongo-express pgadmin pgadmin4 pgweb phpmyadmin portainer portainer-ce redis-commander redisinsight watchtower";
@@ -27,135 +26,141 @@ pub(super) enum Role {
     WebServer,
 }
 
-/// Reads services without marking their keys as used.
-#[derive(Clone, Copy)]
-pub(super) struct Reader<'a> {
-    pub(super) folder: &'a Folder,
-    pub(super) variables: &'a Variables,
+/// A copy of a service. Reading it marks no key of the file as used.
+pub(super) struct Service {
+    node: Node,
+    pub(super) role: Role,
+    /// The name of its image, or of the one that it is built on.
+    pub(super) image: String,
+    pub(super) dockerfile: Option<Dockerfile>,
+    /// The source and the target of each mount.
+    pub(super) mounts: Vec<(String, String)>,
 }
 
-impl Reader<'_> {
-    pub(super) fn value(self, node: &Node, path: &[&str]) -> String {
-        self.variables.peek(node.text_at(path)).value()
-    }
+impl Deref for Service {
+    type Target = Node;
 
-    /// The path `written` in the file of `node`, from the project's folder.
-    pub(super) fn path(node: &Node, written: impl AsRef<Path>) -> String {
-        let path = executor_source::scan::normalized(&node.origin.base.join(written));
-        if path.as_os_str().is_empty() { ".".to_owned() } else { path.display().to_string() }
+    fn deref(&self) -> &Node {
+        &self.node
     }
+}
 
-    pub(super) fn dockerfile(self, service: &Node) -> Option<Dockerfile> {
-        let build = service.peek("build")?;
-        let given = |key| Some(self.value(build, &[key])).filter(|text| !text.is_empty());
-        let context = given("context").unwrap_or_default();
-        let name = given("dockerfile").unwrap_or("Dockerfile".to_owned());
-        let mut file =
-            Dockerfile::read(self.folder, &Self::path(build, Path::new(&context).join(name)));
-        file.context = Self::path(build, context);
-        file.target = given("target");
-        Some(file)
-    }
+/// The services as they are now.
+pub(super) fn services(root: &Node, folder: &Folder) -> Vec<Service> {
+    root.children_of("services").iter().map(|node| Service::read(node, folder)).collect()
+}
 
-    /// The name of its image, or of the one that it is built on.
-    pub(super) fn image(self, service: &Node) -> String {
-        let image = self
-            .dockerfile(service)
-            .map_or_else(|| self.value(service, &["image"]), |file| file.stage().base);
-        base_name(&image).to_owned()
-    }
-
-    pub(super) fn role(self, service: &Node) -> Role {
-        let image = self.image(service);
+impl Service {
+    pub(super) fn read(node: &Node, folder: &Folder) -> Self {
+        let dockerfile = node.peek("build").map(|build| {
+            let given = |key| Some(build.value_at(&[key])).filter(|text| !text.is_empty());
+            let context = path_in(build, &build.value_at(&["context"]));
+            let named = Build { context, dockerfile: given("dockerfile"), ..Build::default() };
+            Dockerfile::of_build(folder, &Build { target: given("target"), ..named })
+        });
+        let stage = dockerfile.as_ref().map(Dockerfile::stage);
         // A tool may be built on a language's image. It is the project itself if it copies code.
-        let has_code =
-            || self.dockerfile(service).is_some_and(|file| !file.stage().copied.is_empty());
-        match &image {
-            _ if is_one_of(&service.key, TOOLS) && !has_code() => Role::Tool,
-            name if is_one_of(name, TOOLS) => Role::Tool,
+        let has_code = stage.as_ref().is_some_and(|stage| !stage.copied.is_empty());
+        let image =
+            base_name(&stage.map_or(node.value_at(&["image"]), |stage| stage.base)).to_owned();
+
+        let role = match &image {
+            name if is_one_of(name, TOOLS) || (is_one_of(&node.key, TOOLS) && !has_code) => {
+                Role::Tool
+            }
             name if is_one_of(name, GATEWAYS) => Role::Gateway,
             name if is_one_of(name, WEB_SERVERS) => Role::WebServer,
             name if Engine::named(name).is_some() || has_word(name, STORES) => Role::Store,
-            _ if is_one_of(&service.key, "db database postgres mysql redis") => Role::Store,
+            _ if is_one_of(&node.key, "db database postgres mysql redis") => Role::Store,
             _ => Role::Application,
-        }
+        };
+        let mounts = node.children_of("volumes").iter().map(mount).collect();
+        Self { node: node.clone(), role, image, dockerfile, mounts }
     }
 
     /// True for an application that is built from the project.
-    pub(super) fn is_own(self, service: &Node) -> bool {
-        service.peek("build").is_some() && self.role(service) == Role::Application
+    pub(super) fn is_own(&self) -> bool {
+        self.has("build") && self.role == Role::Application
     }
 
-    /// The TCP ports in the container that `key` lists, each with whether other machines can reach it.
-    pub(super) fn ports(self, service: &Node, key: &str) -> Vec<(u16, bool)> {
+    /// False for a store, and for a service that runs only with a profile.
+    pub(super) fn may_serve(&self) -> bool {
+        self.role != Role::Store && !self.has("profiles")
+    }
+
+    /// True if it mounts the project's folder, as is usual in development.
+    pub(super) fn mounts_code(&self) -> bool {
+        self.mounts.iter().any(|(source, _)| is_code(source))
+    }
+
+    pub(super) fn depends_on(&self, other: &Self) -> bool {
+        self.peek_at(&["depends_on", &other.key]).is_some()
+    }
+
+    pub(super) fn has_variable(&self, name: &str) -> bool {
+        self.peek_at(&["environment", name]).is_some()
+    }
+
+    pub(super) fn command(&self) -> String {
+        let parts = ["entrypoint", "command"].into_iter().filter_map(|key| self.peek(key));
+        parts.flat_map(Node::texts).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The TCP ports in the container that `key` lists, and that are published with that `reach`.
+    pub(super) fn ports(&self, key: &str, reach: Reach) -> Vec<u16> {
         let mut all = Vec::new();
-        for item in service.children_of(key) {
-            let whole = self.variables.peek(&item.texts().join(" ")).value();
-            let target = if item.is_map() { self.value(item, &["target"]) } else { whole.clone() };
-            let port = target
-                .rsplit(':')
-                .next()
-                .and_then(leading_port)
-                .filter(|_| !has_word(&whole, "udp"));
+        for item in self.children_of(key) {
+            let whole = item.origin.variables.peek(&item.texts().join(" ")).value();
+            let target = if item.is_map() { item.value_at(&["target"]) } else { whole.clone() };
             let is_local =
                 whole.split([':', ' ']).any(|part| is_one_of(part, "127.0.0.1 localhost 1]"));
-            all.extend(port.map(|port| (port, !is_local)));
+            if is_local == (reach == Reach::Local) && !has_word(&whole, "udp") {
+                all.extend(target.rsplit(':').next().and_then(leading_port));
+            }
         }
         all
     }
 
     /// The port on which the service seems to serve HTTP.
-    pub(super) fn http_port(self, service: &Node) -> Option<u16> {
-        let listed = |key| {
-            let all = self.ports(service, key);
-            let is_public = all.iter().any(|(_, is_public)| *is_public);
-            let best = all.iter().filter(|(_, reach)| *reach == is_public).map(|(port, _)| *port);
-            http_port(&best.collect::<Vec<_>>())
-        };
-        let of_variable = leading_port(&self.value(service, &["environment", "PORT"]));
-        let declared =
-            self.routed_port(service).or(listed("ports")).or(listed("expose")).or(of_variable);
-        declared.or_else(|| self.dockerfile(service)?.stage().port())
+    pub(super) fn http_port(&self) -> Option<u16> {
+        let lists = [("ports", Reach::Public), ("ports", Reach::Local), ("expose", Reach::Public)];
+        let listed = lists.into_iter().find_map(|(key, reach)| http_port(&self.ports(key, reach)));
+        let of_variable = leading_port(&self.value_at(&["environment", "PORT"]));
+        let declared = self.routed_port().or(listed).or(of_variable);
+        declared.or_else(|| self.dockerfile.as_ref()?.stage().port())
     }
 
     /// The port to which Traefik or nginx-proxy sends requests.
-    pub(super) fn routed_port(self, service: &Node) -> Option<u16> {
-        let mut entries =
-            service.children_of("labels").iter().chain(service.children_of("environment"));
-        let entry = entries
-            .find(|entry| has_word(&entry.key, "traefik virtual") && ends_in(&entry.key, "port"))?;
-        leading_port(&self.value(entry, &[]))
-    }
-
-    /// The source and the target of each mount.
-    pub(super) fn mounts(self, service: &Node) -> Vec<(String, String)> {
-        let mut all = Vec::new();
-        for item in service.children_of("volumes") {
-            let short = self.value(item, &[]);
-            let (source, rest) = short.split_once(':').unwrap_or(("", &short));
-            let short = (source.to_owned(), rest.split(':').next().unwrap_or(rest).to_owned());
-            let long = (self.value(item, &["source"]), self.value(item, &["target"]));
-            all.push(if item.is_map() { long } else { short });
-        }
-        all
+    pub(super) fn routed_port(&self) -> Option<u16> {
+        let mut entries = self.children_of("labels").iter().chain(self.children_of("environment"));
+        let is_route = |key| has_word(key, "traefik virtual") && ends_in(key, "port");
+        leading_port(&entries.find(|entry| is_route(&entry.key))?.value_at(&[]))
     }
 }
 
-pub(super) fn command_of(service: &Node) -> String {
-    let parts = ["entrypoint", "command"].into_iter().filter_map(|key| service.peek(key));
-    parts.flat_map(Node::texts).collect::<Vec<_>>().join(" ")
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    Local,
+    Public,
 }
 
-pub(super) fn has_variable(service: &Node, name: &str) -> bool {
-    service.children_of("environment").iter().any(|entry| entry.key == name)
+fn mount(item: &Node) -> (String, String) {
+    if item.is_map() {
+        return (item.value_at(&["source"]), item.value_at(&["target"]));
+    }
+    let short = item.value_at(&[]);
+    let (source, rest) = short.split_once(':').unwrap_or(("", &short));
+    (source.to_owned(), rest.split(':').next().unwrap_or(rest).to_owned())
 }
 
-pub(super) fn depends_on(service: &Node, other: &str) -> bool {
-    service.children_of("depends_on").iter().any(|entry| entry.key == other)
+pub(super) fn is_code(source: &str) -> bool {
+    is_one_of(source, ". ./")
 }
 
-pub(super) fn services_mut(root: &mut Node) -> &mut [Node] {
-    root.peek_mut("services").map(Node::children_mut).unwrap_or_default()
+/// The path `written` in the file of `node`, from the project's folder.
+pub(super) fn path_in(node: &Node, written: &str) -> String {
+    let path = executor_source::scan::normalized(&node.origin.base.join(written));
+    if path == Path::new("") { ".".to_owned() } else { path.display().to_string() }
 }
 
 /// Removes a service, and the dependencies on it.
@@ -164,9 +169,7 @@ pub(super) fn remove(root: &mut Node, name: &str) {
     services.retain(|service| service.key != name);
     for entry in services.children_mut().iter_mut().flat_map(Node::children_mut) {
         if is_one_of(&entry.key, "depends_on links volumes_from") {
-            entry.retain(|other| {
-                other.key != name && other.text_at(&[]).split(':').next() != Some(name)
-            });
+            entry.retain(|it| it.key != name && it.text_at(&[]).split(':').next() != Some(name));
         }
     }
 }
