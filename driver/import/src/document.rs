@@ -174,8 +174,9 @@ impl Table {
         self
     }
 
-    pub(super) fn comment(&mut self, text: &str) {
-        self.lines.push(format!("# {text}"));
+    /// Adds lines that are TOML already.
+    pub(super) fn add_lines(&mut self, text: &str) {
+        self.lines.push(text.trim_end().to_owned());
     }
 
     /// Sets a table with one line for each entry. An inline table could not be added to by a line.

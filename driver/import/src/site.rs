@@ -157,7 +157,7 @@ impl Site {
         let probe = probe.and("statuses", "200-499").and("interval", "1s").and("failures", 100);
 
         group.set("policy.probes.readiness", Value::tcp_probe("http"));
-        group.comment("100 tries are the most. For a slower start, raise the interval.");
+        group.add_lines("# 100 tries are the most. For a slower start, raise the interval.");
         group.set("policy.probes.startup", probe);
         group.set("policy.update.observation", self.has_hosts().then_some("5s"));
         group.set("policy.update.max_errors", self.has_domains().then_some("5%"));

@@ -19,6 +19,7 @@ use crate::{
 const LINE_BYTES_MAX: usize = 8 << 10;
 /// The most scripts that are followed from an image's command.
 const SCRIPTS_MAX: usize = 12;
+const ARM: &str = "arm arm64 armv7 aarch64";
 /// The ports of base images and programs that need no setting.
 const USUAL_PORTS: [(&str, u16); 3] =
     [("unprivileged aspnet", 8080), ("nginx httpd apache caddy", 80), ("fastapi uvicorn", 8000)];
@@ -68,15 +69,12 @@ impl Dockerfile {
     }
 
     fn rank(&self) -> u8 {
+        let is_usual = is_one_of(meaning::base_name(&self.path), "Dockerfile Containerfile");
         match (self.path.contains('/'), has_word(&self.path, "prod production")) {
             (false, true) => 0,
-            (false, false) if is_one_of(&self.path, "Dockerfile Containerfile") => 1,
+            (false, false) if is_usual => 1,
             (true, true) => 2,
-            _ if has_word(&self.path, "default")
-                || meaning::base_name(&self.path) == "Dockerfile" =>
-            {
-                3
-            }
+            _ if is_usual || has_word(&self.path, "default") => 3,
             _ => 4,
         }
     }
@@ -94,15 +92,11 @@ impl Dockerfile {
         let is_own = found_in(own) + usize::from(has_manifest) > found_in(".");
         file.context = String::from(if is_own { own } else { "." });
 
-        let is_aside =
-            |name: &str| has_word(name, DEVELOPMENT) || has_word(name, "arm arm64 armv7 aarch64");
-        if is_aside(&file.stage().name) {
-            let named =
-                file.stages.iter().filter(|stage| !stage.name.is_empty() && !is_aside(&stage.name));
-            let best =
-                named.max_by_key(|stage| (has_word(&stage.name, PRODUCTION), stage.has_command()));
-            let best =
-                best.filter(|stage| stage.has_command() || has_word(&stage.name, PRODUCTION));
+        let is_aside = |it: &Stage| has_word(&it.name, DEVELOPMENT) || has_word(&it.name, ARM);
+        if is_aside(&file.stage()) {
+            let named = file.stages.iter().filter(|it| !it.name.is_empty() && !is_aside(it));
+            let usable = named.filter(|it| it.has_command() || has_word(&it.name, PRODUCTION));
+            let best = usable.max_by_key(|it| (has_word(&it.name, PRODUCTION), it.has_command()));
             file.target = best.map(|stage| stage.name.clone());
         }
         file

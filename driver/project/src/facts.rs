@@ -22,6 +22,8 @@ pub mod check {
     pub const DATABASE: &str = "check that the program finds it by the variables in `boot.env`";
     pub const MIGRATION: &str = "after the first `up`, open a page that reads the database";
     pub const VARIABLE: &str = "compare with the project's instructions for production";
+    pub const FROM: &str = "for another, delete the cluster file and repeat this with --from";
+    pub const WEB: &str = "for another, delete the cluster file and repeat this with --web";
     pub const EXAMPLE: &str = "if a node's log asks for one, add it to `boot.env`";
 }
 
@@ -139,14 +141,10 @@ pub struct Facts {
 impl Facts {
     /// Starts with the user's choices and own values.
     pub fn new(folder: &Folder, domains: &[String], choices: &Choices, secrets_file: &str) -> Self {
-        let mut facts = Self {
-            domains: domains.to_vec(),
-            choices: choices.clone(),
-            secrets_file: secrets_file.to_owned(),
-            port: choices.port,
-            databases: choices.with.clone(),
-            ..Self::default()
-        };
+        let mut facts = Self { choices: choices.clone(), port: choices.port, ..Self::default() };
+        facts.domains = domains.to_vec();
+        facts.secrets_file = secrets_file.to_owned();
+        facts.databases.clone_from(&choices.with);
         env_files::read_known(folder, &mut facts);
         facts
     }
@@ -199,14 +197,12 @@ impl Facts {
     }
 
     pub fn add_command(&mut self, basis: Basis<'_>, name: &str, line: &str) {
-        if self.command(name).is_some() {
-            return;
-        }
-        self.commands.push((name.to_owned(), line.to_owned()));
         match name {
+            _ if self.command(name).is_some() => return,
             RELEASE => self.record(basis, check::MIGRATION, "the migration".to_owned()),
             _ => self.record(basis, check::BUILD, format!("the command of {name}")),
         }
+        self.commands.push((name.to_owned(), line.to_owned()));
     }
 
     pub fn add_data(&mut self, basis: Basis<'_>, path: &str) {
@@ -250,6 +246,11 @@ impl Facts {
         self.databases.iter().chain(&self.provided).any(|known| known.is_sql() == engine.is_sql())
     }
 
+    /// True if the site has an SQL server.
+    pub fn has_server(&self) -> bool {
+        self.databases.iter().any(|engine| engine.is_sql())
+    }
+
     pub fn need(&mut self, basis: Basis<'_>, engine: Engine) {
         if !self.has(engine) {
             self.databases.push(engine);
@@ -258,11 +259,23 @@ impl Facts {
     }
 
     /// Chooses among the parts that could serve the site.
-    pub fn choose_web(&mut self, candidates: Vec<String>) -> Option<String> {
-        let first = self.choices.web.clone().or_else(|| candidates.first().cloned());
-        if self.choices.web.is_none() && candidates.len() > 1 {
-            self.questions.push(Question::Web(candidates));
+    pub fn choose_web(&mut self, candidates: &[String]) -> Option<String> {
+        self.choices.web.clone().or_else(|| self.choose(Question::Web, candidates))
+    }
+
+    /// Takes the first of `answers`. If there are more, that is a guess, and the user may be asked.
+    pub fn choose(
+        &mut self,
+        question: fn(Vec<String>) -> Question,
+        answers: &[String],
+    ) -> Option<String> {
+        let (first, others) = answers.split_first()?;
+        if !others.is_empty() {
+            self.questions.push(question(answers.to_vec()));
+            let is_web = matches!(self.questions.last(), Some(Question::Web(_)));
+            let check = if is_web { check::WEB } else { check::FROM };
+            self.guess(first, check, format!("this is the site, and not {}", others.join(" or ")));
         }
-        first
+        Some(first.clone())
     }
 }

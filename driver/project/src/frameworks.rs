@@ -15,7 +15,6 @@ use crate::{
     dockerfile::Dockerfile,
     env_files, languages,
     meaning::{self, has_word, is_one_of},
-    platforms::entries,
     python,
 };
 
@@ -100,64 +99,49 @@ const MYSQL_DRIVERS: &str = "mysql mysql2 mysqlclient pymysql mariadb myxql tril
 const SQLITE_DRIVERS: &str =
     "sqlite sqlite3 rusqlite aiosqlite better-sqlite3 go-sqlite3 ecto_sqlite3";
 
-/// The names in the project's manifests, each with its file.
+/// The names in the project's manifests, each with a dash at its end, and with its file.
 pub(crate) struct Dependencies(Vec<(String, String)>);
 
 impl Dependencies {
     pub(crate) fn read(folder: &Folder) -> Self {
         // tidy: reads a project's manifests
-        let others =
-            [languages::MANIFESTS, languages::UNSUPPORTED, "prisma/schema.prisma"].join(" ");
-        let others = others.split(' ').map(str::to_owned);
+        let others = [languages::MANIFESTS, languages::UNSUPPORTED, "prisma/schema.prisma"];
+        let others = others.iter().flat_map(|list| list.split(' ')).map(str::to_owned);
         let mut all = Vec::new();
         for file in python::requirements(folder).into_iter().chain(others) {
             let mut text = folder.statements(&file).to_lowercase();
             if let Ok(manifest) = text.parse::<Value>() {
-                let names = entries(&manifest["dependencies"]).chain(entries(&manifest["require"]));
-                text = names.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ");
+                text = format!("{} {}", manifest["dependencies"], manifest["require"]);
             }
-            let lines =
-                text.lines().filter(|line| !has_word(line, "indirect description keywords"));
-            let names = lines
-                .flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)));
-            all.extend(
-                names.filter(|name| !name.is_empty()).map(|name| (name.to_owned(), file.clone())),
-            );
+            for line in text.lines().filter(|it| !has_word(it, "indirect description keywords")) {
+                let names = line.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
+                all.extend(names.map(|name| (format!("{name}-"), file.clone())));
+            }
         }
         Self(all)
     }
 
     /// The file that has one of `names`.
     pub(crate) fn find(&self, names: &str) -> Option<&str> {
-        let is_match = |found: &str, name| {
-            found.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
-        };
-        let found =
-            self.0.iter().find(|(found, _)| names.split(' ').any(|name| is_match(found, name)));
+        let prefixes: Vec<_> = names.split(' ').map(|name| format!("{name}-")).collect();
+        let found = self.0.iter().find(|(name, _)| prefixes.iter().any(|it| name.starts_with(it)));
         found.map(|(_, file)| file.as_str())
     }
 }
 
-/// Adds the guesses. Returns the usual migration and the file that suggests it, unless the `scripts` that
-/// start the project have one.
-pub fn read(
-    folder: &Folder,
-    image: Option<&Dockerfile>,
-    scripts: &str,
-    facts: &mut Facts,
-) -> Option<(String, &'static str)> {
+/// Adds the guesses. `scripts` start the project, which runs in `image` if it has one.
+pub fn read(folder: &Folder, image: Option<&Dockerfile>, scripts: &str, facts: &mut Facts) {
     env_files::read(folder, facts);
     let mut dependencies = Dependencies::read(folder);
     if let Some(file) = image {
         let programs = format!("{} {scripts}", file.stage().base);
-        dependencies.0.extend(
-            meaning::words(&programs)
-                .filter(|word| is_one_of(word, PROGRAMS))
-                .map(|word| (word.to_owned(), file.path.clone())),
-        );
+        let used = PROGRAMS.split(' ').filter(|name| has_word(&programs, name));
+        dependencies.0.extend(used.map(|name| (format!("{name}-"), file.path.clone())));
     }
 
-    let mut migration = None;
+    let is_copied = |file| image.is_none_or(|it| it.copies(&Path::new(&folder.within).join(file)));
+    let has_workers = facts.commands.iter().any(|(name, _)| name != WEB && name != RELEASE);
+    let lists_processes = facts.is_stack || has_workers || folder.has("Procfile");
     for (sign, convention) in CONVENTIONS {
         let file = match *sign {
             File(path) => folder.has(path).then_some(path),
@@ -170,33 +154,23 @@ pub fn read(
             Trust(variables) => trust(file, variables, facts),
             Key(name) => facts.add_secret(name, Secret::Random),
             Data(path) => facts.add_data(Guessed(file), path),
-            Migration(line) => migration = migration.or(Some((file.to_owned(), line))),
+            Migration(line) if is_copied(file) && !migrates(scripts) => facts.add_command(Guessed(file), RELEASE, line),
             Reads(names) => facts.variables.extend(names.split(' ').map(str::to_owned)),
             Settings(paths) => paths.split(' ').for_each(|path| read_settings(folder, path, facts)),
-            Worker(line) if !facts.is_stack && facts.commands.iter().all(|(name, _)| [WEB, RELEASE].contains(&name.as_str())) && !folder.has("Procfile") => facts.add_command(Guessed(file), "worker", line),
-
-Needs(engine) => facts.need(Guessed(file), engine),
-            Worker(_) => {}
-Unsupported(_) if facts.is_stack => {}
-            Unsupported(server) => facts.warn(file, format!("it needs {server}, which `init` cannot add; put the address of one in {}, or add a group for it", facts.secrets_file)),
+            Worker(line) if !lists_processes => facts.add_command(Guessed(file), "worker", line),
+            Needs(engine) => facts.need(Guessed(file), engine),
+            Unsupported(server) if !facts.is_stack => facts.warn(file, format!("it needs {server}, which `init` cannot add; put the address of one in {}, or add a group for it", facts.secrets_file)),
+            Migration(_) | Worker(_) | Unsupported(_) => {}
         }
     }
 
     rails(folder, facts);
     databases(&dependencies, facts);
     django::read(folder, scripts, facts);
-
-    if migrates(scripts) || facts.command(RELEASE).is_some() {
-        return None;
-    }
-    let is_copied =
-        |file: &str| image.is_none_or(|image| image.copies(&Path::new(&folder.within).join(file)));
-    let migration = migration.filter(|(file, _)| is_copied(file));
-    if migration.is_none() && facts.databases.iter().any(|engine| engine.is_sql()) {
+    if facts.has_server() && !migrates(scripts) && facts.command(RELEASE).is_none() {
         let how = "no migration is known, so the program must create its own tables, or else needs a `release` job";
         facts.guess(RELEASE, check::MIGRATION, how);
     }
-    migration
 }
 
 fn set(file: &str, variables: &str, facts: &mut Facts) {
@@ -244,8 +218,7 @@ fn rails(folder: &Folder, facts: &mut Facts) {
     } else if folder.has("config/credentials.yml.enc") {
         facts.add_secret("RAILS_MASTER_KEY", Secret::Optional);
     }
-    if let Some(sample) =
-        env_files::example_of(folder, DATABASES).filter(|_| !folder.has(DATABASES))
+    if let (Some(sample), false) = (env_files::example_of(folder, DATABASES), folder.has(DATABASES))
     {
         facts.warn(sample, format!("Rails needs {DATABASES}; copy it there, add `!{DATABASES}` to .levelheadignore, delete the cluster file, and run `init` again"));
     }
@@ -256,18 +229,14 @@ fn rails(folder: &Folder, facts: &mut Facts) {
     let words = production.clone().flat_map(|line| line.split([' ', '"', '\'']));
     for file in words.filter(|word| env_files::is_database_file(word)) {
         facts.provided.push(Engine::Postgres);
-        facts.add_data(
-            Guessed(DATABASES),
-            if file.starts_with("storage/") { "storage" } else { file },
-        );
+        let path = if file.starts_with("storage/") { "storage" } else { file };
+        facts.add_data(Guessed(DATABASES), path);
     }
-    let adapter =
-        production.chain(text.lines()).find_map(|line| line.trim().strip_prefix("adapter: "));
-    if let Some((adapter, engine)) = adapter.and_then(|name| Some((name, Engine::named(name)?))) {
+    let adapter = production.chain(text.lines()).find_map(|it| it.trim().strip_prefix("adapter: "));
+    if let Some(engine) = adapter.and_then(Engine::named) {
         facts.need(Guessed(DATABASES), engine);
-        facts.schemes.extend(
-            meaning::is_usable(adapter).then(|| ("DATABASE_URL".to_owned(), adapter.to_owned())),
-        );
+        let scheme = adapter.filter(|name| meaning::is_usable(name));
+        facts.schemes.extend(scheme.map(|name| ("DATABASE_URL".to_owned(), name.to_owned())));
     }
 }
 

@@ -5,13 +5,8 @@ use std::collections::BTreeSet;
 use shell_words::quote;
 
 use crate::{
-    Basis::Guessed,
-    Facts, Folder, WEB, check,
-    frameworks::Dependencies,
-    meaning::{self, ends_in},
-    node::Package,
-    platforms::{document, text},
-    python,
+    Basis::Guessed, Facts, Folder, WEB, check, frameworks::Dependencies, meaning::ends_in,
+    node::Package, platforms::document, python,
 };
 
 /// The manifests of the languages that run from their source. Node is last, as it often only builds assets.
@@ -45,16 +40,10 @@ pub struct Installers {
 
 impl Installers {
     /// Adds an installer with those of the space-separated `files` that are shipped.
-    pub(crate) fn add(
-        &mut self,
-        folder: &Folder,
-        command: &str,
-        creates: &'static str,
-        files: &str,
-    ) {
-        self.commands.push(command.to_owned());
+    pub(crate) fn add(&mut self, folder: &Folder, line: &str, creates: &'static str, files: &str) {
+        self.commands.push(line.to_owned());
         self.creates.insert(creates);
-        let shipped = files.split_whitespace().filter(|file| folder.below(file).next().is_some());
+        let shipped = files.split_whitespace().filter(|file| folder.has_files(file));
         self.inputs.extend(shipped.map(str::to_owned));
     }
 
@@ -91,9 +80,9 @@ pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
     let mut found = Installers::default();
     let dependencies = Dependencies::read(folder);
     for (names, packages) in LIBRARIES {
-        if dependencies.find(names).is_some_and(|file| file != "package.json")
-            && dependencies.find("psycopg2-binary").is_none_or(|_| !names.ends_with("psycopg2"))
-        {
+        let is_built =
+            names.ends_with("psycopg2") && dependencies.find("psycopg2-binary").is_some();
+        if dependencies.find(names).is_some_and(|file| file != "package.json") && !is_built {
             found.add_packages(packages);
         }
     }
@@ -104,7 +93,7 @@ pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
     if let Some(package) = &package {
         package.install(folder, &mut found, facts);
     }
-    python::read(folder, &dependencies, &mut found, facts);
+    python::read(folder, &mut found, facts);
     ruby(folder, &dependencies, &mut found, facts);
     go(folder, &mut found, facts);
     rust(folder, &mut found, facts);
@@ -132,9 +121,8 @@ fn ruby(folder: &Folder, dependencies: &Dependencies, found: &mut Installers, fa
     facts.env.insert("BUNDLE_WITHOUT".to_owned(), "development:test".to_owned());
 
     if folder.has("config/application.rb") {
-        found.setup.extend(
-            folder.has("app/assets").then(|| "bundle exec rails assets:precompile".to_owned()),
-        );
+        let assets = folder.has("app/assets").then_some("bundle exec rails assets:precompile");
+        found.setup.extend(assets.map(str::to_owned));
         facts.add_command(basis, WEB, "bundle exec rails server -b 127.0.0.1 -p $PORT");
     } else if folder.has("config.ru") && dependencies.find("puma").is_some() {
         facts.add_command(basis, WEB, "bundle exec puma -b tcp://127.0.0.1:$PORT");
@@ -152,7 +140,8 @@ fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
     let is_main = |path: &&str| {
         ends_in(path, "go") && folder.statements(path).trim_start().starts_with("package main")
     };
-    let mut programs: Vec<_> = folder.own_files().filter(is_main).map(Folder::parent).collect();
+    let programs = folder.own_files().filter(is_main).map(Folder::parent);
+    let mut programs: Vec<_> = programs.map(str::to_owned).collect();
     programs.dedup();
     if programs.is_empty() {
         return;
@@ -167,8 +156,8 @@ fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
         }
         return facts.guess(manifest, check::BUILD, "the build");
     }
-    programs.sort_by_key(|dir| *dir != "." && !ends_in(dir, "web server api app"));
-    if let Some(dir) = facts.choose_web(programs.into_iter().map(str::to_owned).collect()) {
+    programs.sort_by_key(|dir| dir != "." && !ends_in(dir, "web server api app"));
+    if let Some(dir) = facts.choose_web(&programs) {
         found.setup.push(format!("go build -o bin/server {}", quote(&format!("./{dir}"))));
         facts.add_command(Guessed(manifest), WEB, "bin/server");
     }
@@ -177,17 +166,13 @@ fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
 fn rust(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
     let Some(file) = folder.first("Cargo.toml") else { return };
     found.add_packages("cargo build-essential libssl-dev pkg-config");
-    found
-        .setup
-        .push("cargo build --release\nrm -rf target/release/build target/release/deps".to_owned());
+    found.setup.push("cargo build --release".to_owned());
+    found.setup.push("rm -rf target/release/build target/release/deps".to_owned());
 
     let manifest = document(folder, file, facts);
-    let names = [
-        &manifest["package"]["default-run"],
-        &manifest["bin"][0]["name"],
-        &manifest["package"]["name"],
-    ];
-    if let Some(name) = facts.choices.web.clone().or(names.into_iter().find_map(text)) {
+    let names = ["/package/default-run", "/bin/0/name", "/package/name"];
+    let declared = names.iter().find_map(|path| manifest.pointer(path)?.as_str());
+    if let Some(name) = facts.choices.web.clone().as_deref().or(declared) {
         facts.add_command(Guessed(file), WEB, &quote(&format!("target/release/{name}")));
     }
 }
@@ -198,11 +183,9 @@ fn pages(folder: &Folder, found: &mut Installers, facts: &Facts) {
         let address = facts.domains.first().map(|domain| format!(" --baseURL https://{domain}/"));
         found.setup.push(format!("hugo{}", address.unwrap_or_default()));
         found.served = Some("public".to_owned());
-    } else if facts.commands.is_empty()
-        && manifest(folder).is_none_or(|file| meaning::is_one_of(file, "package.json"))
-    {
-        let page = folder.first(PAGES).filter(|page| folder.below(page).next().is_some());
-        found.served =
-            page.filter(|_| found.setup.is_empty()).map(|page| Folder::parent(page).to_owned());
+    } else if facts.commands.is_empty() && manifest(folder).is_none_or(|it| it == "package.json") {
+        let page =
+            folder.first(PAGES).filter(|page| folder.has_files(page) && found.setup.is_empty());
+        found.served = page.map(|page| Folder::parent(page).to_owned());
     }
 }

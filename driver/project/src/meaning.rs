@@ -53,9 +53,8 @@ pub fn is_random(name: &str) -> bool {
 
 /// Like [`is_random`], for the names that leave no doubt and ask for no format.
 pub(crate) fn is_signing_key(name: &str) -> bool {
-    ["SECRET", "SECRET_KEY", "SECRET_KEY_BASE", "SECRET_TOKEN", "APP_KEY", "APP_KEYS"]
-        .iter()
-        .any(|end| name.ends_with(end))
+    let ends = ["SECRET", "SECRET_KEY", "SECRET_KEY_BASE", "SECRET_TOKEN", "APP_KEY", "APP_KEYS"];
+    ends.iter().any(|end| name.ends_with(end))
         && words(name).all(|word| is_one_of(word, OWN_KEY) || is_one_of(word, "cookie jwt session"))
 }
 
@@ -175,16 +174,4 @@ pub fn is_credential(name: &str) -> bool {
     let is_short =
         ["PASS", "_PW", "_PWD", "_KEY_BASE", "_KEYS"].iter().any(|end| upper.ends_with(end));
     ends_as_secret(name) || (is_short && !upper.ends_with("BYPASS"))
-}
-
-/// The first few of `names`, for a message.
-pub fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
-    const SHOWN: usize = 8;
-    let names: Vec<_> = names.into_iter().map(|name| name.to_string()).collect();
-    match names.split_at_checked(SHOWN) {
-        Some((shown, [_, _, ..])) => {
-            format!("{} and {} more", shown.join(", "), names.len() - SHOWN)
-        }
-        Some(_) | None => names.join(", "),
-    }
 }

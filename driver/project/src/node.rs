@@ -8,11 +8,14 @@ use crate::{
     Facts, Folder, RELEASE, WEB, frameworks,
     languages::{self, EVERYTHING, Installers},
     meaning::is_for_development,
-    platforms::{document, entries, text},
+    platforms::document,
 };
 
 const MANIFEST: &str = "package.json";
 const INPUTS: &str = "package.json package-lock.json pnpm-lock.yaml pnpm-workspace.yaml yarn.lock bun.lock bun.lockb bunfig.toml .npmrc .yarnrc .yarn patches prisma";
+// By default pnpm and Bun link to one store, through which a build would change other releases.
+const PNPM: &str = "CI=true pnpm install --prod=false --package-import-method=clone-or-copy";
+const BUN: &str = "bun install --frozen-lockfile --backend=copyfile";
 const MIGRATIONS: &str =
     "db:migrate:deploy db:deploy migrate:deploy db:migrate migration:run migrate";
 /// The packages whose build leaves a server, and its command.
@@ -48,9 +51,8 @@ impl Package {
 
     /// The first of the space-separated scripts that exists and is not for development, with its text.
     fn script<'a>(&self, names: &'a str) -> Option<(&'a str, &str)> {
-        let mut all = names
-            .split(' ')
-            .filter_map(|name| Some((name, self.manifest["scripts"][name].as_str()?)));
+        let scripts = &self.manifest["scripts"];
+        let mut all = names.split(' ').filter_map(|name| Some((name, scripts[name].as_str()?)));
         all.find(|(name, line)| name.ends_with("build") || !is_for_development(line))
     }
 
@@ -62,39 +64,28 @@ impl Package {
     /// False in a project of another language that has only tools for its developers here.
     pub(super) fn is_needed(&self, folder: &Folder) -> bool {
         matches!(languages::manifest(folder), Some(MANIFEST | "Gemfile"))
-            || entries(&self.manifest["dependencies"]).next().is_some()
+            || self.manifest["dependencies"].as_object().is_some_and(|all| !all.is_empty())
             || self.script("build heroku-postbuild postinstall").is_some()
     }
 
     pub(super) fn install(&self, folder: &Folder, found: &mut Installers, facts: &mut Facts) {
         let manager = self.manager;
-        let version =
-            self.manifest["packageManager"].as_str().and_then(|name| name.split(['@', '+']).nth(1));
         let is_new_yarn = folder.mentions("yarn.lock", &["__metadata:"]);
-        // By default pnpm and Bun link to one store, through which a build would change other releases.
+        let is_old_pnpm = folder.mentions("pnpm-lock.yaml", &["lockfileVersion: '6"]);
         let (package, usual, command) = match manager {
-            "pnpm" => (
-                "pnpm",
-                "10",
-                "CI=true pnpm install --prod=false --package-import-method=clone-or-copy",
-            ),
+            "pnpm" => ("pnpm", if is_old_pnpm { "8" } else { "10" }, PNPM),
             "yarn" if is_new_yarn => ("@yarnpkg/cli-dist", "4", "yarn install --immutable"),
             "yarn" => ("yarn", "1", "NODE_ENV=development yarn install --frozen-lockfile"),
-            "bun" => ("bun", "1", "bun install --frozen-lockfile --backend=copyfile"),
-            _ if folder.below("package-lock.json").next().is_some() => {
-                ("", "", "npm ci --include=dev")
-            }
+            "bun" => ("bun", "1", BUN),
+            _ if folder.has_files("package-lock.json") => ("", "", "npm ci --include=dev"),
             _ => ("", "", "npm install --include=dev"),
         };
 
         found.add_packages("nodejs npm");
         if !package.is_empty() {
-            let usual = if folder.mentions("pnpm-lock.yaml", &["lockfileVersion: '6"]) {
-                "8"
-            } else {
-                usual
-            };
-            let wanted = format!("{package}@{}", version.unwrap_or(usual));
+            let declared = self.manifest["packageManager"].as_str().unwrap_or_default();
+            let wanted =
+                format!("{package}@{}", declared.split(['@', '+']).nth(1).unwrap_or(usual));
             let install = format!("npm install --global --prefix .tools {}", quote(&wanted));
             // Yarn 1 would ignore the versions in a newer lock file.
             // Without `env`, dash would remember its path and run it again after the install.
@@ -134,7 +125,8 @@ impl Package {
             let program = if manager == "bun" { "bun" } else { "node" };
             facts.add_command(Guessed(MANIFEST), WEB, &format!("{program} {}", quote(main)));
         } else {
-            found.served = text(&document(folder, "netlify.toml", facts)["build"]["publish"]);
+            let netlify = document(folder, "netlify.toml", facts);
+            found.served = netlify["build"]["publish"].as_str().map(str::to_owned);
         }
 
         let mut at_start = ["prestart", "start"].into_iter().filter_map(|name| self.script(name));
@@ -153,10 +145,8 @@ impl Package {
     pub(super) fn server(&self) -> Option<String> {
         // tidy: reads a project's scripts
         let Some((name, line)) = self.script("start:prod start:production start") else {
-            return SERVERS
-                .iter()
-                .find(|(package, _)| self.uses(package))
-                .map(|(_, line)| (*line).to_owned());
+            let (_, line) = SERVERS.iter().find(|(package, _)| self.uses(package))?;
+            return Some((*line).to_owned());
         };
         let address = match (line.ends_with("next start"), self.manager) {
             (true, "npm") => " -- -H 127.0.0.1",
@@ -171,17 +161,14 @@ impl Package {
         if self.manifest["workspaces"].is_null() && !folder.has("pnpm-workspace.yaml") {
             return None;
         }
-        let mut servers = Vec::new();
-        for path in folder.named(MANIFEST) {
-            let member =
-                Self::read(folder, path, facts).filter(|member| !member.uses("react-native"));
-            servers.extend(
-                member.and_then(|member| member.server()).map(|line| (Folder::parent(path), line)),
-            );
-        }
-        let chosen =
-            facts.choose_web(servers.iter().map(|(dir, _)| (*dir).to_owned()).collect())?;
-        let (dir, line) = servers.iter().find(|(dir, _)| *dir == chosen)?;
-        Some(format!("cd {} && exec {line}", quote(dir)))
+        let mut server =
+            |path| Self::read(folder, path, facts).filter(|it| !it.uses("react-native"))?.server();
+        let servers = folder
+            .named(MANIFEST)
+            .filter_map(|path| Some((Folder::parent(path).to_owned(), server(path)?)));
+        let (folders, lines): (Vec<_>, Vec<_>) = servers.unzip();
+        let chosen = facts.choose_web(&folders)?;
+        let line = &lines[folders.iter().position(|dir| *dir == chosen)?];
+        Some(format!("cd {} && exec {line}", quote(&chosen)))
     }
 }

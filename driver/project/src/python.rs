@@ -14,6 +14,8 @@ use crate::{
     runtimes::{self, Runtime},
 };
 
+/// The files that an installer reads, in order of preference.
+const MANIFESTS: &str = "uv.lock poetry.lock requirements/production.txt requirements/prod.txt requirements.txt Pipfile.lock Pipfile setup.py";
 const REQUIREMENTS: &str = "requirements/production.txt requirements/prod.txt requirements.txt";
 /// The most files of pip that are followed.
 const INCLUDES_MAX: usize = 32;
@@ -38,23 +40,15 @@ pub(crate) fn requirements(folder: &Folder) -> Vec<String> {
     files
 }
 
-pub(super) fn read(
-    folder: &Folder,
-    dependencies: &Dependencies,
-    found: &mut Installers,
-    facts: &mut Facts,
-) {
+pub(super) fn read(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
+    let dependencies = &Dependencies::read(folder);
     let is_package = folder.mentions("pyproject.toml", &["[project]", "[build-system]"]);
-    let manifest = folder
-        .first("uv.lock poetry.lock")
-        .or(folder.first(REQUIREMENTS))
-        .or(folder.first("Pipfile.lock Pipfile setup.py"));
-    let Some(manifest) = manifest.or(is_package.then_some("pyproject.toml")) else { return };
-    found.add_packages(if found.packages.contains("build-essential") {
-        "python3-venv python3-dev"
-    } else {
-        "python3-venv"
-    });
+    let manifest = folder.first(MANIFESTS).or(is_package.then_some("pyproject.toml"));
+    let Some(manifest) = manifest else { return };
+    found.add_packages("python3-venv");
+    if found.packages.contains("build-essential") {
+        found.add_packages("python3-dev");
+    }
     install(folder, manifest, found, facts);
 
     if facts.command(WEB).is_none()
@@ -75,10 +69,9 @@ pub(super) fn read(
         found.setup.push(format!("python {} collectstatic --noinput", quote(manage)));
     }
     if sets("MEDIA_ROOT") {
-        facts.took(
-            manage,
-            "Django serves no uploads in production; a group with `serve-files` can publish them",
-        );
+        let message =
+            "Django serves no uploads in production; a group with `serve-files` can publish them";
+        facts.took(manage, message);
     }
     if sets("STATIC_URL") && dependencies.find("whitenoise django-storages").is_none() {
         facts.warn(manifest, "Django serves no static files in production; add WhiteNoise, or a group with `serve-files`");
@@ -117,19 +110,14 @@ fn install(folder: &Folder, manifest: &str, found: &mut Installers, facts: &mut 
     };
     found.add(folder, &command, ".venv", &inputs);
 
-    let is_local = |line: &str| {
-        [".", "-e .", "--editable .", "-f ", "--find-links"]
-            .iter()
-            .any(|start| line.starts_with(start))
-    };
+    // A dependency in the project's own folder is installed with its code.
+    let starts = [".", "-e .", "--editable .", "-f ", "--find-links"];
+    let is_local = |line: &str| starts.iter().any(|start| line.starts_with(start));
+    let has_local = |file| ends_in(file, "txt") && folder.text(file).lines().any(is_local);
+    let paths = ["{ editable =", "{ directory =", "{ path =", "\"directory\"", "\"path\":"];
     if command.ends_with('.')
-        || inputs
-            .split(' ')
-            .any(|file| ends_in(file, "txt") && folder.text(file).lines().any(is_local))
-        || folder.mentions(
-            manifest,
-            &["{ editable =", "{ directory =", "{ path =", "\"directory\"", "\"path\":"],
-        )
+        || inputs.split(' ').any(has_local)
+        || folder.mentions(manifest, &paths)
     {
         found.inputs.insert(EVERYTHING.to_owned());
     }
@@ -144,10 +132,8 @@ fn version(folder: &Folder, facts: &mut Facts) -> Option<String> {
     let is_range = declared.wanted.starts_with(['>', '<', '=']) && !declared.wanted.contains('|');
     let series = || Some(declared.example()?.split('.').take(2).collect::<Vec<_>>().join("."));
     let request = if is_range { declared.wanted.clone() } else { series()? };
-    facts.took(
-        declared.source,
-        format!("Python {request}, which uv fetches if the server lacks it"),
-    );
+    let message = format!("Python {request}, which uv fetches if the server lacks it");
+    facts.took(declared.source, message);
     Some(request)
 }
 
@@ -165,9 +151,8 @@ fn server<'a>(folder: &'a Folder, dependencies: &Dependencies) -> Option<(&'a st
     let factory = || files().find(|path| !is_asgi && folder.mentions(path, &["def create_app("]));
     let Some((path, object)) = assigned.or_else(|| Some((factory()?, "create_app()".to_owned())))
     else {
-        return folder
-            .first("app.py main.py server.py")
-            .map(|script| (script, format!("python {script}")));
+        let script = folder.first("app.py main.py server.py")?;
+        return Some((script, format!("python {script}")));
     };
 
     let root = manage.map_or("src", Folder::parent);

@@ -13,7 +13,7 @@ use std::{
 use clap::Args;
 use driver_config::Source;
 use driver_import::{Imported, Site};
-use driver_project::{Choices, Engine};
+use driver_project::{Choices, Engine, Folder};
 use driver_sections::ProviderRegistry;
 use reconciler_core::id::{IdError, RunName, Uuid};
 use tui_session::{
@@ -221,8 +221,8 @@ fn from_project(
 
 fn with_databases(text: &str, args: &Init, secrets: &SecretsFile) -> Result<Imported, Failure> {
     let directory = args.file.file.parent().unwrap_or(Path::new(""));
-    let tracked = tui_release::tracked_files(directory);
-    driver_import::add_databases(text, directory, &tracked, &args.with, &secrets.name)
+    let folder = Folder::open(directory, &tui_release::tracked_files(directory));
+    driver_import::add_databases(text, &folder, &args.with, &secrets.name)
         .map_err(|error| invalid(&error))
 }
 

@@ -151,9 +151,10 @@ impl Loader<'_> {
         let path = self.directory.join(relative(name));
         origin.check()?;
         let text = source::read(&path).map_err(|error| name.error(ImportError::from(error)))?.text;
+        let root = self.parse(&text, Origin { path, ..origin })?;
         // Comments take time to parse too.
-        self.budget.spend(&name.sibling("", Content::Text(text.clone())), name)?;
-        self.parse(&text, Origin { path, ..origin })
+        self.budget.copy(&name.sibling("", Content::Text(text)), name)?;
+        self.budget.copy(&root, name)
     }
 
     /// Returns `service`, which is in the file `root`, merged over the one that it extends.

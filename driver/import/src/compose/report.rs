@@ -89,7 +89,7 @@ fn walk(node: &Node, path: &str, all: &mut Vec<(String, Note)>) {
         }
         return;
     }
-    node.notes().into_iter().for_each(add);
+    node.notes.take().into_iter().for_each(add);
     for (index, child) in node.children().iter().enumerate() {
         let step = if node.is_map() { format!(".{}", child.key) } else { format!("[{index}]") };
         walk(child, &format!("{path}{step}"), all);

@@ -64,17 +64,14 @@ impl Application<'_> {
         }
 
         // The variables of a database are written with its group.
-        for engine in facts.databases.clone() {
-            for name in templates::client_variables(engine, facts).keys() {
-                facts.env.remove(name);
-                facts.secrets.remove(name);
-                facts.sqlite.remove(name);
-            }
+        for name in templates::unreachable_variables(facts).keys() {
+            facts.env.remove(name);
+            facts.secrets.remove(name);
+            facts.sqlite.remove(name);
         }
         let mut env = Variables::new();
         let mounts = self.mounts(facts, &mut env);
-        let has_server = facts.databases.iter().any(|engine| engine.is_sql());
-        if mounts.is_empty() && !is_static && !has_server {
+        if mounts.is_empty() && !is_static && !facts.has_server() {
             facts.guess(WEB, check::DATA, "it keeps nothing in files");
         }
 
@@ -84,7 +81,7 @@ impl Application<'_> {
         tables.extend(site.tables(&packages, facts.is_image && !site.has_several_hosts()));
 
         // Sharing also lets a new node start before the old one stops.
-        let is_shared = facts.commands.len() > 1 || self.is_rails() || has_server;
+        let is_shared = facts.commands.len() > 1 || self.is_rails() || facts.has_server();
         for name in mounts.iter().filter_map(|mount| mount.split(':').next()) {
             let volume = Table::new("volume", name).with("host", site.first_host());
             tables.push(volume.with("access", is_shared.then_some("shared")));
@@ -281,12 +278,12 @@ fn write_source(template: &mut Table, found: &Installers, folder: &Folder, facts
 
     if !found.setup.is_empty() {
         // A build may load settings that insist on a database, though it runs before there is one.
-        let urls =
-            facts.databases.iter().flat_map(|it| templates::unreachable_variables(*it, facts));
+        let mut urls = templates::unreachable_variables(facts);
+        urls.retain(|_, value| has_word(value, "1"));
         let files = facts.sqlite.iter().map(|(name, (value, _))| (name.clone(), value.clone()));
         let export =
             |(name, value): (_, String)| format!("export {name}={}", shell_words::quote(&value));
-        let exports = urls.chain(files).map(export);
+        let exports = urls.into_iter().chain(files).map(export);
         let lines: Vec<_> = exports.chain(found.setup.clone()).collect();
         template.set("boot.setup", script(&lines.join("\n")));
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use driver_config::{Inputs, parse::source};
 use driver_project::{
     Basis::{Declared, Guessed},
-    Facts, Folder, RELEASE, WEB, check,
+    Engine, Facts, Folder, WEB, check,
     dockerfile::{self, Dockerfile, with_scripts},
     env_files, frameworks, languages,
     meaning::{self, has_word, is_one_of},
@@ -25,117 +25,106 @@ use crate::{
 };
 
 const PORT_DEFAULT: u16 = 8080;
-const WRITE_DOCKERFILE: &str =
-    "write a Dockerfile that builds it, starts it and has its port in EXPOSE, and run `init` again";
-
-enum Input {
-    Compose(Box<Stack>),
-    Dockerfile(Dockerfile),
-    /// The folder of a project that runs from its source.
-    Source(String),
-}
 
 pub(crate) fn start(
-    directory: &Path,
+    dir: &Path,
     site: &Site,
     target: Target<'_>,
     inputs: &Inputs,
 ) -> Result<Imported> {
-    let folder = &Folder::open(directory, target.tracked);
+    let folder = &Folder::open(dir, target.tracked);
     let facts = &mut Facts::new(folder, &site.domains, &site.choices, &site.secrets_file);
     let platforms = Platforms::read(folder, facts);
-    let input = match site.choices.from.as_slice() {
-        [] => choose(folder, &platforms, inputs, facts)?,
-        files => named(folder, files, inputs)?,
-    };
+    let mut from = named(folder, &site.choices.from)?;
+    let stack = Stack::find(folder, inputs);
+    if from.is_empty() {
+        from = choose(folder, &platforms, stack.as_ref().map_err(Clone::clone)?.as_ref(), facts);
+    }
 
-    let (part, code) = match input {
-        Input::Compose(stack) => {
-            let imported = stack.deploy(folder, target, facts)?;
-            return Ok(report::of_site(databases::add(imported, facts)?, folder, facts));
-        }
-        Input::Dockerfile(file) => (folder.inside(file.application()), Some(file)),
-        Input::Source(dir) => (folder.inside(&dir), None),
-    };
+    let first = from[0].as_str();
+    let is_folder = dir.join(first).is_dir();
+    let is_image = dockerfile::is_dockerfile(first)
+        || platforms.dockerfile().is_some_and(|it| it.ends_with(first));
+    let image = (is_image && !is_folder).then(|| Dockerfile::read(folder, first));
+    if !is_folder && !is_image && !is_source(first) {
+        let imported = Stack::load(folder, from, inputs)?.deploy(folder, target, facts)?;
+        return Ok(report::of_site(databases::add(imported, facts)?, folder, facts));
+    }
 
     // Declarations come first, whichever file builds the site.
     platforms.add_facts(facts);
     platforms::heroku(folder, facts);
     // With --from, a Compose file that is not valid is of no concern.
-    if let Ok(Some(stack)) = Stack::find(folder, inputs) {
-        stack.add_facts(folder, code.as_ref(), facts);
+    if let Ok(Some(stack)) = stack {
+        stack.add_facts(folder, image.as_ref(), facts);
     }
-    let code = match code {
-        Some(file) => of_dockerfile(file, &part, &platforms, facts)?,
-        None => of_source(&part, facts)?,
+    let source = if is_folder { first } else { Folder::parent(first) };
+    let part = &folder.inside(image.as_ref().map_or(source, Dockerfile::application));
+    let code = match image {
+        Some(file) => of_dockerfile(file, part, &platforms, facts)?,
+        None => of_source(part, facts)?,
     };
-    let imported = Application { code, folder, part: &part, site, target }.write(facts)?;
+    platforms.report(facts);
+    let imported = Application { code, folder, part, site, target }.write(facts)?;
     Ok(report::of_site(databases::add(imported, facts)?, folder, facts))
 }
 
-fn named(folder: &Folder, files: &[String], inputs: &Inputs) -> Result<Input> {
-    let hint = "give --from a Dockerfile, a Procfile, a manifest or its folder, or Compose files";
-    let files: Vec<_> = files.iter().map(|file| file.trim_start_matches("./").to_owned()).collect();
-    if let Some(missing) = files.iter().find(|file| !folder.has(file)) {
-        return Err(ImportError::hinted(format!("there is no file {missing}"), hint));
-    }
-
-    let sources = ["Procfile index.html", languages::MANIFESTS, languages::UNSUPPORTED].join(" ");
-    match files.as_slice() {
-        [dir] if folder.dir.join(dir).is_dir() => {
-            Ok(Input::Source(dir.trim_end_matches('/').to_owned()))
-        }
-        [file] if dockerfile::is_dockerfile(file) => {
-            Ok(Input::Dockerfile(Dockerfile::read(folder, file)))
-        }
-        [file] if is_one_of(meaning::base_name(file), &sources) => {
-            Ok(Input::Source(Folder::parent(file).to_owned()))
-        }
-        [first, ..] if meaning::ends_in(first, "yml yaml") || has_word(first, "compose") => {
-            Ok(Input::Compose(Box::new(Stack::load(folder, files, inputs)?)))
-        }
-        _ => Err(ImportError::hinted(format!("cannot start from {}", files.join(" and ")), hint)),
-    }
+fn is_source(file: &str) -> bool {
+    let lists = ["Procfile index.html", languages::MANIFESTS, languages::UNSUPPORTED];
+    lists.iter().any(|names| is_one_of(meaning::base_name(file), names))
 }
 
+/// Checks the paths of --from.
+fn named(folder: &Folder, given: &[String]) -> Result<Vec<String>> {
+    let plain = |path: &String| path.trim_end_matches('/').trim_start_matches("./").to_owned();
+    let paths: Vec<_> = given.iter().map(plain).collect();
+    let is_application =
+        |it: &str| folder.dir.join(it).is_dir() || dockerfile::is_dockerfile(it) || is_source(it);
+    let message = match (paths.iter().find(|path| !folder.has(path)), paths.as_slice()) {
+        (Some(missing), _) => format!("there is no file {missing}"),
+        (None, [path]) if is_application(path) => return Ok(paths),
+        (None, [first, ..]) if !has_word(first, "yml yaml compose") => {
+            format!("cannot start from {}", paths.join(" and "))
+        }
+        (None, _) => return Ok(paths),
+    };
+    let hint = "give --from a Dockerfile, a Procfile, a manifest or its folder, or Compose files";
+    Err(ImportError::hinted(message, hint))
+}
+
+/// The paths that take the place of --from. There is at least one.
 fn choose(
     folder: &Folder,
     platforms: &Platforms,
-    inputs: &Inputs,
+    stack: Option<&Stack>,
     facts: &mut Facts,
-) -> Result<Input> {
-    let dockerfiles = match platforms.of_build("dockerfile") {
+) -> Vec<String> {
+    let dockerfiles = match platforms.dockerfile() {
         Some(path) => vec![Dockerfile::read(folder, path.trim_start_matches('/'))],
         None => Dockerfile::best(folder),
     };
     let sources = source_folders(folder);
 
-    if let Some(stack) = Stack::find(folder, inputs)? {
-        let has_platform = platforms.exists() && !dockerfiles.is_empty();
-        let can_build = !dockerfiles.is_empty()
-            || (!sources.is_empty() && languages::unsupported(folder).is_none());
-        if stack.files.iter().any(|file| has_word(file, meaning::PRODUCTION))
-            || (!has_platform && !stack.own(folder, dockerfiles.first()).is_empty())
-            || (!can_build && (sources.is_empty() || stack.runs_published_image()))
-        {
-            return Ok(Input::Compose(Box::new(stack)));
-        }
+    let has_image = !dockerfiles.is_empty();
+    let can_build = has_image || (!sources.is_empty() && languages::unsupported(folder).is_none());
+    if let Some(stack) = stack
+        && (stack.files.iter().any(|file| has_word(file, meaning::PRODUCTION))
+            || !((platforms.exists() && has_image)
+                || stack.own(folder, dockerfiles.first()).is_empty())
+            || (!can_build && (sources.is_empty() || stack.runs_published_image())))
+    {
+        return stack.files.clone();
     }
 
-    let paths: Vec<_> = dockerfiles.iter().map(|file| file.path.clone()).collect();
-    let options = if paths.is_empty() { sources } else { paths };
-    let first = options.first().map_or(".", String::as_str).to_owned();
-    facts.questions.extend((options.len() > 1).then_some(Question::From(options)));
-    Ok(dockerfiles.into_iter().next().map_or(Input::Source(first), Input::Dockerfile))
+    let options =
+        if has_image { dockerfiles.into_iter().map(|file| file.path).collect() } else { sources };
+    vec![facts.choose(Question::From, &options).unwrap_or(".".to_owned())]
 }
 
 /// The top folder if it has the application. Otherwise the subfolders with a manifest, servers first.
 fn source_folders(folder: &Folder) -> Vec<String> {
-    if languages::manifest(folder)
-        .or(folder.first("Procfile"))
-        .or(folder.first(languages::PAGES))
-        .is_some()
-    {
+    let page = folder.first(languages::PAGES);
+    if languages::manifest(folder).or(folder.first("Procfile")).or(page).is_some() {
         return vec![".".to_owned()];
     }
     let names = languages::MANIFESTS.split(' ').chain(languages::UNSUPPORTED.split(' '));
@@ -152,9 +141,7 @@ fn source_folders(folder: &Folder) -> Vec<String> {
 fn read_procfile(folder: &Folder, skipped: &str, facts: &mut Facts) -> Result<()> {
     let Some(name) = folder.first("Procfile") else { return Ok(()) };
     let source = source::read(&folder.dir.join(name))?;
-    for process in
-        procfile::parse(&source)?.iter().filter(|process| !is_one_of(process.name, skipped))
-    {
+    for process in procfile::parse(&source)?.iter().filter(|it| !is_one_of(it.name, skipped)) {
         facts.add_command(Declared(name), process.name, process.command);
     }
     Ok(())
@@ -167,8 +154,8 @@ fn of_dockerfile(
     facts: &mut Facts,
 ) -> Result<Code> {
     facts.took(&file.path, "the build");
-    if let Some(stage) = platforms.of_build("target") {
-        file.target = Some(stage);
+    if let Some(stage) = platforms.target() {
+        file.target = Some(stage.to_owned());
     } else if let Some(stage) = &file.target {
         facts.guess(&file.path, check::BUILD, format!("the stage {stage} is for production"));
     }
@@ -193,17 +180,13 @@ fn of_dockerfile(
         facts.add_command(Guessed("package.json"), WEB, &line);
     }
     if meaning::is_for_development(facts.command(WEB).unwrap_or(&start)) {
-        facts.warn(
-            &file.path,
-            "its command is for development; set `boot.command` before you deploy",
-        );
+        let message = "its command is for development; set `boot.command` before you deploy";
+        facts.warn(&file.path, message);
     }
 
     // The image runs its own.
-    facts.provided.extend(has_word(&scripts, "redis").then_some(driver_project::Engine::Redis));
-    if let Some((source, line)) = frameworks::read(folder, Some(&file), &scripts, facts) {
-        facts.add_command(Guessed(&source), RELEASE, line);
-    }
+    facts.provided.extend(has_word(&scripts, "redis").then_some(Engine::Redis));
+    frameworks::read(folder, Some(&file), &scripts, facts);
 
     // A Procfile has whole commands, which an entrypoint without a default command would not run.
     let is_program =
@@ -212,11 +195,12 @@ fn of_dockerfile(
 }
 
 fn of_source(folder: &Folder, facts: &mut Facts) -> Result<Code> {
-    if let Some(manifest) =
-        languages::unsupported(folder).filter(|_| facts.choices.from != ["Procfile"])
+    if let Some(manifest) = languages::unsupported(folder)
+        && facts.choices.from != ["Procfile"]
     {
         let message = format!("`init` knows no way to build a project with {manifest}");
-        return Err(ImportError::hinted(message, WRITE_DOCKERFILE));
+        let hint = "write a Dockerfile that builds it, starts it and has its port in EXPOSE, and run `init` again";
+        return Err(ImportError::hinted(message, hint));
     }
     if folder.within != "." && facts.choices.from.is_empty() {
         facts.guess(&folder.within, check::BUILD, "the application is in this folder");
@@ -235,26 +219,18 @@ fn of_source(folder: &Folder, facts: &mut Facts) -> Result<Code> {
 
     if let Some(served) = &found.served {
         let dir = served.split(' ').next().unwrap_or_default();
-        facts.guess(
-            WEB,
-            "open it after the first `up`",
-            format!("a static site: every file in `{dir}` is public, except dotfiles"),
-        );
+        let guess = format!("a static site: every file in `{dir}` is public, except dotfiles");
+        facts.guess(WEB, "open it after the first `up`", guess);
         facts.databases.clone_from(&facts.choices.with);
         return Ok(Code::Source(found));
     }
     if facts.commands.is_empty() {
         let hint = "write a Dockerfile, or a Procfile with a line such as `web: ./server --port $PORT`; if the application is in a subfolder, name that with --from";
-        return Err(ImportError::hinted(
-            "found no Compose file, Dockerfile, Procfile or manifest that says how to start the project",
-            hint,
-        ));
+        let message = "found no Compose file, Dockerfile, Procfile or manifest that says how to start the project";
+        return Err(ImportError::hinted(message, hint));
     }
 
     let lines: Vec<_> = facts.commands.iter().map(|(_, line)| line.as_str()).collect();
-    let scripts = with_scripts(folder, &lines.join(" "));
-    if let Some((source, line)) = frameworks::read(folder, None, &scripts, facts) {
-        facts.add_command(Guessed(&source), RELEASE, line);
-    }
+    frameworks::read(folder, None, &with_scripts(folder, &lines.join(" ")), facts);
     Ok(Code::Source(found))
 }

@@ -1,10 +1,8 @@
 //! Adds the groups of databases to the text of a cluster file, and tells its other groups about them.
 
-use std::path::{Path, PathBuf};
-
 use driver_project::{
     Choices, Engine, Facts, Folder, Secret,
-    env_files::{self, Values},
+    env_files::{Values, is_database_file},
     frameworks,
     meaning::{self, has_word, is_one_of},
     outcome::{ImportError, Result},
@@ -20,28 +18,24 @@ use crate::{
 /// The longest chain of templates that is followed.
 const CHAIN_MAX: usize = 8;
 /// The keys that give a group the project's code.
-const CODE: [[&str; 2]; 2] = [["boot", "source"], ["shape", "build"]];
+const CODE: &str = "boot.source shape.build";
 const SERVERS: &str = "postgres postgres.sh mariadbd mysqld redis-server valkey-server";
 
-/// The existing file `text` with the databases of `engines`. `secrets_file` gets their passwords.
+/// The existing file `text` with the databases `with`. `secrets_file` gets their passwords.
 pub fn add_databases(
     text: &str,
-    directory: &Path,
-    tracked: &[PathBuf],
-    engines: &[Engine],
+    folder: &Folder,
+    with: &[Engine],
     secrets_file: &str,
 ) -> Result<Imported> {
-    let folder = &Folder::open(directory, tracked);
-    let choices = Choices { with: engines.to_vec(), ..Choices::default() };
+    let choices = Choices { with: with.to_vec(), ..Choices::default() };
     let mut read = Facts::new(folder, &[], &choices, secrets_file);
     frameworks::read(folder, None, "", &mut read);
 
     // The file has all else that the project says.
     let facts = &mut Facts::new(folder, &[], &choices, secrets_file);
     let mut files = read.data.iter().chain(read.sqlite.values().map(|(_, file)| file));
-    if let Some(file) = files.find(|path| env_files::is_database_file(path))
-        && engines.iter().any(|engine| engine.is_sql())
-    {
+    if let Some(file) = files.find(|path| facts.has_server() && is_database_file(path)) {
         facts.warn(file, "the new database starts empty, and the next `up` may switch the site to it; export your SQLite data first, and import it there");
     }
     facts.variables = read.variables;
@@ -56,43 +50,45 @@ pub fn add_databases(
 /// Adds the databases of `facts`.
 pub(super) fn add(mut imported: Imported, facts: &mut Facts) -> Result<Imported> {
     for engine in facts.databases.clone() {
+        let name = engine.name();
         let file = File(imported.text.parse().map_err(|error: toml_edit::TomlError| {
             let message = format!("the cluster file is not valid: {}", error.message());
             ImportError::hinted(message, "`levelhead validate` shows the place")
         })?);
-        match file.groups().iter().find(|group| file.engine_of(group) == Some(engine)) {
-            Some(group) if facts.choices.with.contains(&engine) => {
-                facts.took(group, format!("it is {} already, so none was added", engine.name()));
+
+        let clash =
+            ["group", "volume", "service"].into_iter().find(|it| file.get(&[it, name]).is_some());
+        if let Some(group) = file.groups().find(|group| file.engine_of(group) == Some(engine)) {
+            if facts.choices.with.contains(&engine) {
+                facts.took(group, format!("it is {name} already, so none was added"));
             }
-            Some(_) => {}
-            None => imported.text = file.with(engine, facts)?,
-        }
-    }
-    Ok(imported)
-}
-
-struct File(DocumentMut);
-
-impl File {
-    fn with(mut self, engine: Engine, facts: &mut Facts) -> Result<String> {
-        let name = engine.name();
-        let (port, password, container) = templates::of(engine);
-        if let Some(kind) =
-            ["group", "volume", "service"].iter().find(|kind| self.get(&[kind, name]).is_some())
-        {
+        } else if let Some(kind) = clash {
             let message =
                 format!("the file has a {kind} `{name}`, whose data would not know a new password");
             return Err(ImportError::hinted(
                 message,
                 "rename or remove it, and repeat the command",
             ));
+        } else {
+            imported.text = file.clone().with(engine, facts);
         }
+    }
+    Ok(imported)
+}
 
+#[derive(Clone)]
+struct File(DocumentMut);
+
+impl File {
+    fn with(mut self, engine: Engine, facts: &mut Facts) -> String {
+        let name = engine.name();
+        let (port, password, container) = templates::of(engine);
         let clients = self.clients();
-        let first = clients.first().cloned().unwrap_or_default();
-        let provider = self.text_of(&first, &["provider"]).unwrap_or_default().to_owned();
+        let provider = clients.first().and_then(|group| self.text_of(group, "provider"));
+        let provider = provider.unwrap_or_default().to_owned();
         let hosts = self.hosts(&provider);
-        let containers = clients.iter().filter(|group| self.is_container(group)).count();
+        let containers =
+            clients.iter().filter(|it| self.has_any(it, "shape.image shape.build")).count();
         // PostgreSQL refuses to run as root.
         let is_root = match hosts.first() {
             Some((_, address)) => address.starts_with("root@"),
@@ -101,89 +97,66 @@ impl File {
         let from_package = engine == Engine::Postgres && containers == 0 && !is_root;
 
         // Names resolve among the containers of one host.
-        let is_on_first = |group| {
-            self.text_of(group, &["placement", "require", "host"])
-                == hosts.first().map(|(host, _)| host.as_str())
-        };
-        let by_name = self.get(&["provider", &provider, "service_names"]).and_then(Item::as_bool)
-            == Some(true)
+        let first = hosts.first().map(|(host, _)| host.as_str());
+        let is_on_first =
+            |it: &String| hosts.len() == 1 || self.text_of(it, "placement.require.host") == first;
+        let has_names = self.get(&["provider", &provider, "service_names"]).and_then(Item::as_bool);
+        let by_name = has_names == Some(true)
             && containers == clients.len()
-            && (hosts.len() == 1 || clients.iter().map(String::as_str).all(is_on_first));
-        let mut variables = templates::client_variables(engine, facts);
-        for value in variables.values_mut() {
-            *value = value.replace("@PASSWORD", &format!("${{{password}}}"));
-            if by_name {
-                *value = value.replace("@HOST", name).replace("@PORT", &port.to_string());
-            }
-            for (mark, part) in [("@HOST:@PORT", ""), ("@HOST", ".host"), ("@PORT", ".port")] {
-                *value = value.replace(mark, &format!("{{service:{name}{part}}}"));
-            }
-        }
-
+            && clients.iter().all(is_on_first);
+        let part = |part: &str| format!("{{service:{name}{part}}}");
+        let address = if by_name {
+            [format!("{name}:{port}"), name.to_owned(), port.to_string()]
+        } else {
+            ["", ".host", ".port"].map(part)
+        };
+        let variables =
+            templates::client_variables(engine, facts, &address, &format!("${{{password}}}"));
         self.connect(&clients, name, &variables, facts);
+
         facts.add_secret(password, Secret::New);
-        let source = if facts.known.contains_key(password) { ".env" } else { &facts.secrets_file };
-        self.add_env_file(source);
+        if facts.known.contains_key(password) {
+            self.add_env_file(".env");
+        }
         self.add_env_file(&facts.secrets_file);
         if from_package && !hosts.is_empty() {
             self.push(&["provider", &provider, "packages"], "postgresql".into());
         }
-
-        let mut group = Table::new("group", name);
-        let is_beside = containers > 0 || from_package || !hosts.is_empty();
-        group.set("provider", (is_beside && !provider.is_empty()).then_some(&provider));
-        let keys = if from_package { templates::POSTGRES_OF_PACKAGE } else { container };
-        let common = format!(
-            "boot.secret_env.{password} = \"env:{password}\"\nboot.stop_grace = \"2m\"\npolicy.timeouts.cancel = \"3m\"\n"
-        );
-        let service = (!by_name).then(|| Table::new("service", name));
-        let rest = document::render([volume(name, &hosts)].into_iter().chain(service));
         facts.took(name, format!("added; it stops for a backup at 03:00 UTC, which `levelhead volume restore {name} --latest --stop` restores"));
-        Ok(format!(
-            "{}\n\n{}{keys}{common}\n{rest}",
-            self.0.to_string().trim_end(),
-            document::render([group])
-        ))
+
+        let is_beside =
+            !provider.is_empty() && (containers > 0 || from_package || !hosts.is_empty());
+        let mut group = Table::new("group", name).with("provider", is_beside.then_some(provider));
+        group.add_lines(if from_package { templates::POSTGRES_OF_PACKAGE } else { container });
+        group.set(&format!("boot.secret_env.{password}"), format!("env:{password}"));
+        group.add_lines("boot.stop_grace = \"2m\"\npolicy.timeouts.cancel = \"3m\"");
+        let service = (!by_name).then(|| Table::new("service", name));
+        let tables = document::render([group, volume(name, &hosts)].into_iter().chain(service));
+        format!("{}\n\n{tables}", self.0.to_string().trim_end())
     }
 
     /// Makes `clients` wait for the group `database`, and gives them its `variables` unless they use another one.
-    fn connect(
-        &mut self,
-        clients: &[String],
-        database: &str,
-        variables: &Values,
-        facts: &mut Facts,
-    ) {
-        for (name, value) in
-            variables.iter().filter(|(name, _)| meaning::ends_in(name, "url uri host"))
-        {
-            let is_remote = facts
-                .known
-                .get(name)
-                .is_some_and(|own| meaning::is_other_machine(meaning::host(own)));
-            let is_set = |group: &String| {
-                ["env", "secret_env"]
-                    .iter()
-                    .any(|key| self.text_of(group, &["boot", key, name]).is_some())
-            };
-            if is_remote || clients.iter().any(is_set) {
+    fn connect(&mut self, clients: &[String], database: &str, all: &Values, facts: &mut Facts) {
+        for (name, value) in all.iter().filter(|(name, _)| meaning::ends_in(name, "url uri host")) {
+            let own = facts.known.get(name).map_or("", |address| meaning::host(address));
+            let keys = format!("boot.env.{name} boot.secret_env.{name}");
+            if meaning::is_other_machine(own) || clients.iter().any(|it| self.has_any(it, &keys)) {
                 return facts.warn(database, format!("{name} is set already, and stays; once your data is here, use `boot.env.{name} = \"{value}\"`"));
             }
         }
 
         for group in clients {
             // All groups of a template with the code are clients.
-            let template = self.templates_of(&["group", group]).pop().unwrap_or_default();
-            let has_code = CODE
-                .iter()
-                .any(|[table, key]| self.get(&["template", &template, table, key]).is_some());
-            for (name, value) in variables {
-                let own = ["group", group, "boot", "env", name];
-                let is_shared = has_code && self.get(&own).is_none();
-                let path =
-                    if is_shared { ["template", &template, "boot", "env", name] } else { own };
-                if self.of_group(group, &["boot", "secret_env", name]).is_none() {
-                    self.set(&path, value.into());
+            let template = self.templates_of(["group", group]).pop().unwrap_or_default();
+            let has_code =
+                CODE.split(' ').any(|key| self.at(["template", &template], key).is_some());
+            for (name, value) in all {
+                let is_shared =
+                    has_code && self.get(&["group", group, "boot", "env", name]).is_none();
+                let [kind, owner] =
+                    if is_shared { ["template", &template] } else { ["group", group] };
+                if !self.has_any(group, &format!("boot.secret_env.{name}")) {
+                    self.set(&[kind, owner, "boot", "env", name], value.into());
                 }
             }
 
@@ -198,38 +171,31 @@ impl File {
     fn add_env_file(&mut self, file: &str) {
         let listed = self.get(&["env_file"]).map(Item::to_string).unwrap_or_default();
         if listed.split(['"', '\'']).all(|path| path != file) {
-            let entry: [(_, toml_edit::Value); 2] =
-                [("path", file.into()), ("required", false.into())];
+            let entry = [("path", toml_edit::Value::from(file)), ("required", false.into())];
             self.push(&["env_file"], InlineTable::from_iter(entry).into());
         }
     }
 
     /// The groups with the project's code, or else all that are no database.
     fn clients(&self) -> Vec<String> {
-        let mut groups = self.groups();
-        groups.retain(|group| self.engine_of(group).is_none());
-        let has_code = |group: &String| CODE.iter().any(|key| self.of_group(group, key).is_some());
-        if groups.iter().any(has_code) {
-            groups.retain(has_code);
-        }
-        groups
+        let others = || self.groups().filter(|group| self.engine_of(group).is_none());
+        let any_has_code = others().any(|group| self.has_any(group, CODE));
+        others().filter(|it| !any_has_code || self.has_any(it, CODE)).map(str::to_owned).collect()
     }
 
     fn engine_of(&self, group: &str) -> Option<Engine> {
-        if let Some(image) = self.text_of(group, &["shape", "image"]) {
+        if let Some(image) = self.text_of(group, "shape.image") {
             return Engine::named(meaning::base_name(image));
         }
-        let command = self.of_group(group, &["boot", "command"])?.to_string();
-        let has_data = self.of_group(group, &["boot", "volumes"]).is_some()
-            || has_word(&command, "data server");
-        let server = command
-            .split([' ', '/', '"', '\''])
-            .find(|word| has_data && is_one_of(word, SERVERS))?;
-        Engine::named(server.trim_end_matches('d'))
+        let command = self.of_group(group, "boot.command")?.to_string();
+        let has_data = self.has_any(group, "boot.volumes") || has_word(&command, "data server");
+        let mut words = command.split([' ', '/', '"', '\'']);
+        Engine::named(words.find(|it| has_data && is_one_of(it, SERVERS))?.trim_end_matches('d'))
     }
 
-    fn is_container(&self, group: &str) -> bool {
-        ["image", "build"].iter().any(|key| self.of_group(group, &["shape", key]).is_some())
+    /// True if the group has one of the space-separated dotted `keys`.
+    fn has_any(&self, group: &str, keys: &str) -> bool {
+        keys.split(' ').any(|key| self.of_group(group, key).is_some())
     }
 
     /// The name and the address of each host of `provider`.
@@ -248,29 +214,34 @@ impl File {
         path.iter().try_fold(self.0.as_item(), |item, key| item.get(key))
     }
 
-    fn groups(&self) -> Vec<String> {
+    /// A dotted key of the group or template `owner` itself.
+    fn at(&self, owner: [&str; 2], key: &str) -> Option<&Item> {
+        key.split('.').try_fold(self.get(&owner)?, |item, key| item.get(key))
+    }
+
+    fn groups(&self) -> impl Iterator<Item = &str> {
         let tables = self.get(&["group"]).and_then(Item::as_table_like);
-        tables.into_iter().flat_map(TableLike::iter).map(|(name, _)| name.to_owned()).collect()
+        tables.into_iter().flat_map(TableLike::iter).map(|(name, _)| name)
     }
 
-    fn text_of(&self, group: &str, path: &[&str]) -> Option<&str> {
-        self.of_group(group, path)?.as_str()
+    fn text_of(&self, group: &str, key: &str) -> Option<&str> {
+        self.of_group(group, key)?.as_str()
     }
 
-    fn templates_of(&self, owner: &[&str]) -> Vec<String> {
-        let Some(extends) = self.get(&[owner, &["extends"]].concat()) else { return Vec::new() };
+    fn templates_of(&self, owner: [&str; 2]) -> Vec<String> {
+        let Some(extends) = self.at(owner, "extends") else { return Vec::new() };
         let listed = extends.as_array().into_iter().flatten().filter_map(toml_edit::Value::as_str);
         listed.chain(extends.as_str()).map(str::to_owned).collect()
     }
 
-    /// A key of a group, or of its templates.
-    fn of_group(&self, group: &str, path: &[&str]) -> Option<&Item> {
-        let mut found = self.get(&[&["group", group], path].concat());
-        let mut templates = self.templates_of(&["group", group]);
+    /// A dotted key of a group, or of its templates.
+    fn of_group(&self, group: &str, key: &str) -> Option<&Item> {
+        let mut found = self.at(["group", group], key);
+        let mut templates = self.templates_of(["group", group]);
         for _ in 0..CHAIN_MAX {
             let Some(name) = templates.pop() else { break };
-            found = found.or(self.get(&[&["template", &name], path].concat()));
-            templates.extend(self.templates_of(&["template", &name]));
+            found = found.or(self.at(["template", &name], key));
+            templates.extend(self.templates_of(["template", &name]));
         }
         found
     }

@@ -1,11 +1,11 @@
 //! The group of each database, and the variables of its clients.
 
-use std::collections::BTreeMap;
-
 use driver_project::{
-    Engine, Facts, env_files,
+    Engine, Facts,
+    env_files::{self, Values},
     meaning::{ends_in, has_word, is_one_of},
 };
+use reconciler_core::tree::CollectTree as _;
 
 const POSTGRES: &str = r#"shape.image = "postgres:17"
 boot.ports = { sql = 5432 }
@@ -63,19 +63,25 @@ pub(super) const fn of(engine: Engine) -> (u16, &'static str, &'static str) {
     }
 }
 
-/// The variables by which the application finds the database. Their values have `@HOST`, `@PORT` and `@PASSWORD`.
-pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String, String> {
+/// The variables by which the application finds the database at an address, a host and a port.
+pub(super) fn client_variables(
+    engine: Engine,
+    facts: &Facts,
+    [address, host, port]: &[String; 3],
+    password: &str,
+) -> Values {
     let (usual, scheme, prefixes) = match engine {
         Engine::Postgres => ("DATABASE_URL", "postgresql", "DB DATABASE POSTGRES PG SQL"),
         Engine::Mariadb => ("DATABASE_URL", "mysql", "DB DATABASE MYSQL MARIADB SQL"),
         Engine::Redis => ("REDIS_URL", "redis", "REDIS RQ_REDIS"),
     };
-    let url = |scheme: &str| match engine {
-        Engine::Redis => "redis://:@PASSWORD@@HOST:@PORT/0".to_owned(),
-        _ if has_word(scheme, "jdbc") => format!("{scheme}://@HOST:@PORT/app"),
-        Engine::Postgres | Engine::Mariadb => format!("{scheme}://app:@PASSWORD@@HOST:@PORT/app"),
+    let (user, database) = if engine.is_sql() { ("app", "app") } else { ("", "0") };
+    let url = |scheme: &str| {
+        let has_login = !password.is_empty() && !has_word(scheme, "jdbc");
+        let login = if has_login { format!("{user}:{password}@") } else { String::new() };
+        format!("{scheme}://{login}{address}/{database}")
     };
-    let mut all = BTreeMap::from([(usual.to_owned(), url(scheme))]);
+    let mut all = Values::from([(usual.to_owned(), url(scheme))]);
     if engine == Engine::Postgres {
         // Go's usual driver insists on TLS otherwise.
         all.insert("PGSSLMODE".to_owned(), "disable".to_owned());
@@ -93,9 +99,9 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
             _ if !is_one_of(prefix, prefixes) && !is_jdbc => continue,
             "URL" if is_jdbc => url(&format!("jdbc:{scheme}")),
             "URL" | "URI" => url(scheme),
-            "HOST" | "HOSTNAME" | "SERVER" => "@HOST".to_owned(),
-            "PORT" => "@PORT".to_owned(),
-            "PASSWORD" | "PASS" => "@PASSWORD".to_owned(),
+            "HOST" | "HOSTNAME" | "SERVER" => host.clone(),
+            "PORT" => port.clone(),
+            "PASSWORD" | "PASS" => password.to_owned(),
             "USER" | "USERNAME" | "NAME" | "DATABASE" | "DB" if engine.is_sql() => "app".to_owned(),
             "CONNECTION" if prefix == "DB" => scheme.replace("postgresql", "pgsql"),
             _ => continue,
@@ -107,13 +113,9 @@ pub(super) fn client_variables(engine: Engine, facts: &Facts) -> BTreeMap<String
     all
 }
 
-/// Those of them with an address, which here leads nowhere.
-pub(super) fn unreachable_variables(engine: Engine, facts: &Facts) -> BTreeMap<String, String> {
-    let mut all = client_variables(engine, facts);
-    all.retain(|_, value| has_word(value, "HOST PORT"));
-    for value in all.values_mut() {
-        let without_login = value.replace("app:@PASSWORD@", "").replace(":@PASSWORD@", "");
-        *value = without_login.replace("@HOST", "127.0.0.1").replace("@PORT", "1");
-    }
-    all
+/// The variables of all databases, with an address that leads nowhere.
+pub(super) fn unreachable_variables(facts: &Facts) -> Values {
+    let nowhere = ["127.0.0.1:1", "127.0.0.1", "1"].map(str::to_owned);
+    let all = facts.databases.iter().flat_map(|it| client_variables(*it, facts, &nowhere, ""));
+    all.collect_tree()
 }

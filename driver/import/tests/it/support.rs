@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use driver_config::{Inputs, Source, resolve};
 use driver_import::{Imported, Site, Target, add_databases, find_files, import, start};
-use driver_project::{Engine, outcome::ImportError};
+use driver_project::{Engine, Folder, outcome::ImportError};
 use driver_sections::ProviderRegistry;
 use executor_docker::DockerFactory;
 use executor_plugin::ProviderFactory;
@@ -81,7 +81,12 @@ impl Project {
 
     /// The same for the existing file `text` with a database.
     pub(crate) fn with(&self, text: &str, engine: Engine) -> Result<String, ImportError> {
-        Ok(self.checked(&add_databases(text, self.0.path(), &[], &[engine], "cluster.env")?))
+        Ok(self.checked(&add_databases(
+            text,
+            &Folder::open(self.0.path(), &[]),
+            &[engine],
+            "cluster.env",
+        )?))
     }
 
     fn checked(&self, imported: &Imported) -> String {

@@ -34,8 +34,9 @@ impl Origin {
     }
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub enum Content {
+    #[default]
     Null,
     /// Any other scalar, as it is written.
     Text(String),
@@ -44,8 +45,9 @@ pub enum Content {
 }
 
 /// How a value combines with the one that it is merged over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub enum Merge {
+    #[default]
     Combine,
     /// The tag `!override`.
     Replace,
@@ -53,7 +55,7 @@ pub enum Merge {
     Remove,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Node {
     pub origin: Rc<Origin>,
     pub line: usize,
@@ -64,21 +66,12 @@ pub struct Node {
     /// True if it has or contains an anchor.
     pub is_anchored: bool,
     is_used: Cell<bool>,
-    notes: RefCell<Vec<(Rank, String)>>,
+    pub notes: RefCell<Vec<(Rank, String)>>,
 }
 
 impl Node {
     pub fn new(origin: &Rc<Origin>, line: usize, content: Content) -> Self {
-        Self {
-            origin: Rc::clone(origin),
-            line,
-            key: String::new(),
-            content,
-            merge: Merge::Combine,
-            is_anchored: false,
-            is_used: Cell::new(false),
-            notes: RefCell::default(),
-        }
+        Self { origin: Rc::clone(origin), line, content, ..Self::default() }
     }
 
     /// Another node on the same line.
@@ -193,11 +186,8 @@ impl Node {
     pub fn get(&self, key: &str) -> Option<&Self> {
         self.is_used.set(true);
         let child = self.peek(key)?;
-        if child.is_null() {
-            child.accept();
-            return None;
-        }
-        Some(child)
+        child.is_used.set(child.is_used() || child.is_null());
+        (!child.is_null()).then_some(child)
     }
 
     /// The value at a path of keys.
@@ -280,10 +270,6 @@ impl Node {
         self.note(format!("not imported: {reason}"));
     }
 
-    pub fn notes(&self) -> Vec<(Rank, String)> {
-        self.notes.borrow().clone()
-    }
-
     pub fn error(&self, message: impl fmt::Display) -> ImportError {
         ImportError::at(&self.origin.path, self.line, message)
     }
@@ -324,17 +310,10 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Counts `node`. The error points to `place`.
-    pub fn spend(&mut self, node: &Node, place: &Node) -> Result<()> {
-        self.spent += node.bytes();
-        if self.spent > EXPANDED_BYTES_MAX {
-            let message = "the file expands to more than 8 MiB; check its aliases and `extends`";
-            return Err(place.error(message));
-        }
-        Ok(())
-    }
-
+    /// Counts and copies `node`. The error points to `place`.
     pub fn copy(&mut self, node: &Node, place: &Node) -> Result<Node> {
-        self.spend(node, place).map(|()| node.clone())
+        self.spent += node.bytes();
+        let message = "the file expands to more than 8 MiB; check its aliases and `extends`";
+        if self.spent > EXPANDED_BYTES_MAX { Err(place.error(message)) } else { Ok(node.clone()) }
     }
 }

@@ -5,10 +5,7 @@ pub(super) fn typed(text: &str) -> String {
     if matches!(text, "True" | "TRUE" | "False" | "FALSE") {
         return text.to_ascii_lowercase();
     }
-    let is_date = text.len() == 10
-        && text
-            .char_indices()
-            .all(|(at, c)| if at == 4 || at == 7 { c == '-' } else { c.is_ascii_digit() });
+    let is_date = text.replace(|c: char| c.is_ascii_digit(), "0") == "0000-00-00";
     if is_date {
         return format!("{text} 00:00:00 +0000 UTC");
     }
@@ -22,15 +19,10 @@ pub(super) fn typed(text: &str) -> String {
 fn integer(text: &str) -> Option<String> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text).to_ascii_lowercase();
     let prefixes = [("0x", 16), ("0o", 8), ("0b", 2), ("0", 8), ("", 10)];
-    let (digits, radix) = prefixes
-        .iter()
-        .find_map(|(prefix, radix)| Some((unsigned.strip_prefix(prefix)?, *radix)))?;
-    let number = u64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'))?;
-    Some(if text.starts_with('-') && number > 0 {
-        format!("-{number}")
-    } else {
-        number.to_string()
-    })
+    let (prefix, radix) = prefixes.into_iter().find(|(prefix, _)| unsigned.starts_with(prefix))?;
+    let digits = unsigned.strip_prefix(prefix).filter(|digits| !digits.starts_with('+'))?;
+    let number = i128::from(u64::from_str_radix(digits, radix).ok()?);
+    Some(if text.starts_with('-') { -number } else { number }.to_string())
 }
 
 /// Go writes other magnitudes with an exponent, and those are left as they are.

@@ -136,14 +136,12 @@ pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: 
     // The Compose file has all other databases, so none is guessed.
     facts.provided.extend([Engine::Postgres, Engine::Redis]);
 
-    let mut migration = None;
     let stage = main.dockerfile.as_ref().map(Dockerfile::stage).unwrap_or_default();
     if let Some(file) = &main.dockerfile {
         let commands = all.iter().map(Service::command).chain([stage.entrypoint, stage.command]);
         let scripts = with_scripts(folder, &commands.collect::<Vec<_>>().join(" "));
         file.add_facts(facts);
-        migration =
-            frameworks::read(&folder.inside(file.application()), Some(file), &scripts, facts);
+        frameworks::read(&folder.inside(file.application()), Some(file), &scripts, facts);
     } else {
         let image = main.value_at(&["image"]);
         facts.warn(&source, format!("{} runs the published image {image}, so changes in this folder are not deployed; for those, give it a `build`", main.key));
@@ -160,19 +158,18 @@ pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: 
         }
     }
 
-    if let Some((source, line)) = migration
+    if let Some(line) = facts.command(RELEASE)
         && root.peek_at(&["services", RELEASE]).is_none()
         && let Some(mut job) = root.peek_at(&["services", &main.key]).cloned()
     {
         job.retain(|entry| is_one_of(&entry.key, INHERITED));
-        job.put_text(&["command"], line);
+        job.put_text(&["command"], shell_words::join(["sh", "-c", line]).replace('$', "$$"));
         // `depends_on` may not wait until the database accepts connections.
         job.put_text(&["restart"], "on-failure:5");
         job.put(&["entrypoint"], Content::List(Vec::new()));
         root.put(&["services", RELEASE], job.content);
         let condition = ["services", &main.key, "depends_on", RELEASE, "condition"];
         root.put_text(&condition, "service_completed_successfully");
-        facts.guess(&source, check::MIGRATION, "the migration");
     }
 }
 

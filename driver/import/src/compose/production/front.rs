@@ -33,7 +33,9 @@ pub(super) fn choose(root: &mut Node, folder: &Folder, facts: &mut Facts) -> Res
     let ranked = servers.filter_map(|service| Some((rank(service, &all, &routes)?, &service.key)));
     let lowest = ranked.clone().map(|(rank, _)| rank).min();
     let best = ranked.filter(|(rank, _)| Some(*rank) == lowest).map(|(_, name)| name.clone());
-    let Some(name) = facts.choose_web(best.collect()) else { return Ok(Front::default()) };
+    let Some(name) = facts.choose_web(&best.collect::<Vec<_>>()) else {
+        return Ok(Front::default());
+    };
     let service = all.iter().find(|service| service.key == name);
     let (Some(service), Some(port)) = (service, facts.port.or(service.and_then(port_of))) else {
         let message = format!("{file} has no service `{name}` with an HTTP port");
