@@ -12,7 +12,6 @@ use reconciler_core::{
         gateways::Machine,
     },
     problem::{self, watched_machines},
-    time::Millis,
 };
 
 use crate::standby_count::CountStandbys;
@@ -20,7 +19,7 @@ use crate::standby_count::CountStandbys;
 const PERIOD: Duration = Duration::from_secs(10);
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 /// A short command is spared the measurement of disks.
-const FIRST_AFTER: Millis = Millis::from_secs(2);
+const FIRST_AFTER: Duration = Duration::from_secs(2);
 /// The check of a host that refuses takes a login.
 const FORWARDING_PERIOD: Duration = Duration::from_secs(30);
 
@@ -77,10 +76,10 @@ impl Work<Context> for Disks {
     const NAME: &'static str = "disk check";
     const BASIS: Basis = Basis::Shape;
     const TIME_MAX: Option<Duration> = Some(ANSWER_MAX);
+    const FIRST_AFTER: Duration = FIRST_AFTER;
 
     fn due(cx: &Context) -> Vec<Due<Machine, ()>> {
-        let at = cx.work.since.min(cx.now()).after(FIRST_AFTER);
-        machines(cx).into_iter().map(|key| Due { key, item: (), at }).collect()
+        machines(cx).into_iter().map(|key| Due::now(key, ())).collect()
     }
 
     fn start(

@@ -1,12 +1,10 @@
 //! Connects the work on hosts to the event loop.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Instant};
 
 use driver_config::delivered::Delivered;
 use driver_event_loop::{EventLoop, context::Context, feature::Feature};
-use reconciler_core::{
-    durable::Durable, effect::Intent, observed::gateways::Machine, time::Timestamp,
-};
+use reconciler_core::{durable::Durable, effect::Intent, observed::gateways::Machine};
 
 use super::{
     expulsions::{self, Told},
@@ -28,7 +26,7 @@ pub struct Hosts {
     /// The hosts that have not taken this driver's last orders.
     pub(crate) refusing: BTreeSet<Machine>,
     /// When a host has refused this driver for a newer one.
-    pub(crate) superseded_at: Option<Timestamp>,
+    pub(crate) superseded_at: Option<Instant>,
     pub(crate) revocations: Revocations,
 }
 
@@ -55,6 +53,7 @@ impl Feature for HostFeature {
 
     fn before_survey(&self, cx: &mut Context) {
         expulsions::follow(cx);
+        journal_copies::check_overdue(cx);
     }
 
     fn admit(&self, cx: &mut Context, intent: Durable<Intent>) -> Option<Durable<Intent>> {

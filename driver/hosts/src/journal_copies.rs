@@ -42,12 +42,14 @@ use crate::feature::Hosts;
 /// The number of hosts that get a copy.
 const COPIES: usize = 2;
 /// The time between two copies while a change is in progress, or while only events are added.
-const PERIOD: Millis = Millis::from_secs(2);
+const PERIOD: Duration = Duration::from_secs(2);
 /// A large journal is copied less often, so that this takes at most a tenth of the driver's time.
 const REST_FACTOR: u32 = 10;
 /// A job starts without a copy after this time.
 const JOB_WAIT_MAX: Duration = Duration::from_secs(20);
 const RETRY: Duration = Duration::from_secs(10);
+/// A copy that is this late is a problem, whatever holds it up.
+const LATE_MAX: Duration = Duration::from_mins(10);
 /// The backup in the state directory, while it is being sent.
 const SCRATCH: &str = "journal-copy.db";
 
@@ -60,9 +62,11 @@ pub(crate) struct Copies {
     /// The state of the last try.
     tried: Option<Position>,
     /// When the first commit that no copy has was noticed.
-    changed_at: Cell<Option<Timestamp>>,
+    changed_at: Cell<Option<Instant>>,
     /// The end of the rest after the last copy.
-    rest_until: Timestamp,
+    rest_until: Option<Instant>,
+    /// When the next try fell due, until it has ended.
+    due_at: Cell<Option<Instant>>,
     /// The hosts that have turned out to be the driver's own machine.
     pub(super) own_hosts: BTreeSet<Machine>,
     is_enabled: bool,
@@ -153,6 +157,16 @@ pub(crate) fn start_copied_jobs(cx: &mut Context) {
     }
 }
 
+/// Reports a copy that has neither succeeded nor failed long after it fell due.
+pub(crate) fn check_overdue(cx: &mut Context) {
+    let due_at = cx.features.get::<Hosts>().copies.due_at.get();
+    let is_failing = matches!(cx.controller.cluster().conditions().journal_backup, Some(Err(_)));
+    if !is_failing && due_at.is_some_and(|at| at.elapsed() > LATE_MAX) {
+        let why = Redacted::new("a copy is overdue, so a recovery would lack the latest changes");
+        cx.controller.fold_condition(ConditionFact::JournalBackup(Err(why)));
+    }
+}
+
 fn file_in(base_dir: &Path) -> PathBuf {
     base_dir.join("cluster.toml")
 }
@@ -181,23 +195,30 @@ impl Work<Context> for CopyJournal {
         let is_gone = shape.origin().down && !position.has_open_operations;
         if !cx.work.is_supervising || is_gone || shape.is_blank() || copies.copied == Some(position)
         {
+            copies.due_at.set(None);
             return Vec::new();
         }
         let is_awaited = copies.tried.is_none_or(|tried| {
             tried.generation != position.generation
                 || (tried.has_open_operations && !position.has_open_operations)
         });
-        let changed_at = copies.changed_at.get().unwrap_or_else(|| cx.now());
+
+        let changed_at = copies.changed_at.get().unwrap_or_else(Instant::now);
         copies.changed_at.set(Some(changed_at));
-        let at = if !copies.waiting_jobs.is_empty() {
+        let due_at = if !copies.waiting_jobs.is_empty() {
             changed_at
         } else if !is_awaited {
-            changed_at.after(PERIOD).max(copies.rest_until)
+            copies.rest_until.unwrap_or(changed_at).max(changed_at + PERIOD)
         } else if position.has_open_operations {
-            changed_at.after(PERIOD)
+            changed_at + PERIOD
         } else {
             changed_at
         };
+        copies.due_at.set(copies.due_at.get().or(Some(due_at)));
+
+        // Only the time that is left goes through the wall clock, which may step back.
+        let at = cx.now().after(millis(due_at.saturating_duration_since(Instant::now())));
+
         // A changed item would wait for its commit again, and a busy driver always has a newer one.
         position.commit = copies.tried.map(|tried| tried.commit).unwrap_or_default();
         vec![Due { key: "journal", item: Item { position, is_awaited }, at }]
@@ -239,10 +260,10 @@ impl Work<Context> for CopyJournal {
         _: &Item,
         result: Result<Outcome, Failure<CopyError>>,
     ) -> Duration {
-        let now = cx.now();
         let copies = &mut cx.features.get_mut::<Hosts>().copies;
         copies.tried = copies.sent.take();
-        copies.rest_until = now.after(millis(RETRY));
+        copies.rest_until = Some(Instant::now() + RETRY);
+        copies.due_at.set(None);
         let health = match result {
             Ok(outcome) => fold_answers(cx, &outcome),
             Err(failure) => Err(Redacted::new(&failure.to_string())),
@@ -259,7 +280,7 @@ impl Work<Context> for CopyJournal {
 
 /// Fails if the hosts have refused the copy. That none can be reached is a problem of its own.
 fn fold_answers(cx: &mut Context, outcome: &Outcome) -> Result<(), Redacted> {
-    let now = cx.now();
+    let now = Instant::now();
     let copies = &mut cx.features.get_mut::<Hosts>().copies;
     copies.own_hosts.extend(outcome.hosts_with(CopyOutcome::SameMachine).cloned());
     if let Some(host) = outcome.hosts_with(CopyOutcome::Superseded).next() {
@@ -274,7 +295,7 @@ fn fold_answers(cx: &mut Context, outcome: &Outcome) -> Result<(), Redacted> {
     }
     if outcome.hosts_with(CopyOutcome::Stored).next().is_some() {
         copies.copied = copies.tried;
-        copies.rest_until = now.after(millis(outcome.took * REST_FACTOR));
+        copies.rest_until = Some(now + outcome.took * REST_FACTOR);
         return Ok(());
     }
     match outcome.answers.iter().find_map(|(_, answer)| answer.as_ref().err()) {

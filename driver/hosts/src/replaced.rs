@@ -18,7 +18,6 @@ use reconciler_core::{
     id::{Fence, ProviderName},
     observed::gateways::Machine,
     run_record::Expulsions,
-    time::Millis,
 };
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -28,7 +27,7 @@ use crate::{feature::Hosts, retirement::Leftovers};
 /// 15 seconds for its socket.
 const FIRST_ANSWER_MAX: Duration = Duration::from_secs(10);
 const OTHERS_MAX: Duration = Duration::from_secs(2);
-const LIST_WAIT_MAX: Millis = Millis::from_secs(30);
+const LIST_WAIT_MAX: Duration = Duration::from_secs(30);
 const PERIOD: Duration = Duration::from_secs(2);
 /// Hosts ban an address that keeps failing to log in.
 const DENIED_PERIOD: Duration = Duration::from_mins(5);
@@ -206,8 +205,7 @@ impl Work<Context> for AskHosts {
         }
         // A successor of an earlier release leaves no list.
         let superseded_at = cx.features.get::<Hosts>().superseded_at;
-        let is_over =
-            superseded_at.is_some_and(|at| is_denied || cx.now().since(at) > LIST_WAIT_MAX);
+        let is_over = superseded_at.is_some_and(|at| is_denied || at.elapsed() > LIST_WAIT_MAX);
         if is_over || cx.work.replaced_by.is_some() {
             cx.controller.stop_driving();
             // Sending fails only if the driver is stopping already.

@@ -14,12 +14,11 @@ use reconciler_core::{
     observed::gateways::Machine,
     redact::Redacted,
     run_record::{RunFact, Support, SupportKind},
-    time::Millis,
 };
 
 const PERIOD: Duration = Duration::from_secs(5);
 /// By then the gateways have reported which hosts they reach.
-const FIRST_AFTER: Millis = Millis::from_secs(5);
+const FIRST_AFTER: Duration = Duration::from_secs(5);
 
 /// A host that the driver reaches.
 struct Host {
@@ -42,6 +41,7 @@ impl Work<Context> for CheckSupports {
     const NAME: &'static str = "check of etcd, tunnels and relays";
     const BASIS: Basis = Basis::Shape;
     const TIME_MAX: Option<Duration> = Some(Duration::from_mins(2));
+    const FIRST_AFTER: Duration = FIRST_AFTER;
 
     fn is_active(cx: &Context) -> bool {
         cx.work.is_supervising
@@ -50,8 +50,8 @@ impl Work<Context> for CheckSupports {
                 || !cx.controller.shape().placement().pools.is_empty())
     }
 
-    fn due(cx: &Context) -> Vec<Due<Self::Key, ()>> {
-        vec![Due { key: "supports", item: (), at: cx.work.since.min(cx.now()).after(FIRST_AFTER) }]
+    fn due(_: &Context) -> Vec<Due<Self::Key, ()>> {
+        vec![Due::now("supports", ())]
     }
 
     fn start(

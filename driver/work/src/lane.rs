@@ -29,6 +29,7 @@ pub(crate) struct Lane<D, W: Work<D>> {
     running: BTreeMap<W::Key, Running>,
     /// The items that are due. An entry is forgotten when its key has another item, or none.
     queued: BTreeMap<W::Key, Queued>,
+    first_at: Instant,
     next_at: Option<Instant>,
     delays_exit: bool,
 }
@@ -52,10 +53,11 @@ struct Running {
 }
 
 impl<D: Driver, W: Work<D>> Lane<D, W> {
-    pub(crate) const fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             running: BTreeMap::new(),
             queued: BTreeMap::new(),
+            first_at: Instant::now() + W::FIRST_AFTER,
             next_at: None,
             delays_exit: false,
         }
@@ -79,7 +81,7 @@ impl<D: Driver, W: Work<D>> Lane<D, W> {
     /// item causes the next step.
     fn admit(&mut self, driver: &mut D, queued: &mut Queued, due_in: Duration) -> Option<Permit> {
         let now = Instant::now();
-        let start_at = now.checked_add(due_in)?.max(queued.repeat_at.unwrap_or(now));
+        let start_at = now.checked_add(due_in)?.max(queued.repeat_at.unwrap_or(self.first_at));
         if start_at > now {
             self.next_at = Some(self.next_at.map_or(start_at, |next| next.min(start_at)));
             return None;

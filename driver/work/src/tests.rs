@@ -177,3 +177,48 @@ async fn cancelled_item_loses_its_permit_and_frees_its_place() {
     runner.stop();
     assert_eq!(world.permits[1].check(), Err(Revoked::Cancelled));
 }
+
+/// A [`Job`] that waits after the start of the driver.
+struct Late;
+
+impl Work<World> for Late {
+    type Key = u8;
+    type Item = Job;
+    type Output = u8;
+    type Error = Infallible;
+
+    const NAME: &'static str = "late job";
+    const BASIS: Basis = Basis::Records;
+    const FIRST_AFTER: Duration = PAUSE;
+    const TIME_MAX: Option<Duration> = None;
+
+    fn due(world: &World) -> Vec<Due<u8, Job>> {
+        Job::due(world)
+    }
+
+    fn start(
+        world: &mut World,
+        key: &u8,
+        job: &Job,
+        permit: Permit,
+    ) -> Option<Task<u8, Infallible>> {
+        Job::start(world, key, job, permit)
+    }
+
+    fn fold(_: &mut World, _: &u8, _: &Job, _: Result<u8, Failure<Infallible>>) -> Duration {
+        PAUSE
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_pause_ends_although_the_wall_clock_stands_still() {
+    let (_, mut world) = with_jobs(&[Job::Returns(1)]);
+    let mut runner = Runner::new(Arc::new(|| ()));
+    runner.register::<Late>();
+    step(&mut runner, &mut world).await;
+    assert!(world.permits.is_empty());
+
+    sleep(PAUSE).await;
+    step(&mut runner, &mut world).await;
+    assert_eq!(world.permits.len(), 1);
+}

@@ -47,7 +47,8 @@ pub trait Driver {
 pub struct Due<K, I> {
     pub key: K,
     pub item: I,
-    /// It starts no earlier than this.
+    /// It starts no earlier than this. The wall clock may step back, so use it only for a time that is
+    /// journaled, and pauses for all other waits.
     pub at: Timestamp,
 }
 
@@ -91,6 +92,8 @@ pub trait Work<D>: 'static {
     const BASIS: Basis;
     /// The most items that run at a time.
     const RUNNING_MAX: usize = usize::MAX;
+    /// No item starts this soon after the driver.
+    const FIRST_AFTER: Duration = Duration::ZERO;
     /// `None` for work that grows with the user's data. Its task must notice a stall itself.
     const TIME_MAX: Option<Duration>;
 
