@@ -3,6 +3,7 @@
 use std::{
     io::ErrorKind,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use driver_controller::Archives;
@@ -91,6 +92,10 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
             is_beside_volume: is_beside && settings.after.is_empty(),
         });
     }
+    if saved.is_empty && problem.is_none() {
+        problem = check_empty(job, &destination.store, &work.volume, &path).await.err();
+    }
+
     let mut kept = archives.to_vec();
     if let Some(keep) = settings.keep {
         // An earlier `to` has archives that the user has moved on from.
@@ -106,6 +111,26 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
     }
     let report = CopyReport { archive: Some(path), ..CopyReport::default() };
     Ok(Done { report, archives: Some(Archives { kept, newest }), problem })
+}
+
+/// Fails if an earlier archive has files. The volume has then more likely lost them than been cleared.
+async fn check_empty(
+    job: &Job,
+    store: &VolumeStore,
+    volume: &ResourceName,
+    archive: &str,
+) -> Result<(), DataError> {
+    let store = store.clone();
+    let volume = volume.clone();
+    let options = Arc::clone(&job.options);
+    let shape = Arc::clone(&job.shape);
+    let found =
+        spawn_blocking(move || newest(&store, &options.base_dir, &shape, &volume)).await??;
+
+    match found.and_then(|newest| newest.last_with_files) {
+        Some(earlier) => Err(DataError::Empty { archive: archive.to_owned(), earlier }),
+        None => Ok(()),
+    }
 }
 
 /// The newest consistent archive that the schedule of `volume` has written. One on a host is named
@@ -133,6 +158,7 @@ pub(crate) fn newest(
         created: archive.created,
         path: format!("{host}:{}", archive.path),
         last_with_files: archive.last_with_files.map(|path| format!("{host}:{path}")),
+        with_files: archive.with_files.iter().map(|path| format!("{host}:{path}")).collect(),
     }))
 }
 

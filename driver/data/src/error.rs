@@ -37,6 +37,11 @@ pub enum DataError {
     NotStopped(String),
     #[error("the copy of a slot is lost, so {0} has only the others; see `levelhead volume list`")]
     LacksSlots(String),
+    #[error(
+        "{archive} has no files, but {earlier} has; restore that one if the volume has lost them, or \
+         else move the archives with files to another folder"
+    )]
+    Empty { archive: String, earlier: String },
     #[error("`after` {source}; the archive is {archive}")]
     After { archive: String, source: AfterError },
     #[error(
@@ -75,6 +80,7 @@ impl DataError {
             | Self::Before(_)
             | Self::NotStopped(_)
             | Self::LacksSlots(_)
+            | Self::Empty { .. }
             | Self::After { .. }
             | Self::Inspect { .. }
             | Self::Delete { .. }

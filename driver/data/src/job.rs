@@ -1,12 +1,18 @@
 //! Runs the action of one task. Each is safe to repeat, as long as no node has started in between.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
 use driver_controller::{Archives, options::Options};
 use driver_work::{Task, Wake};
 use executor_plugin::permit::Permit;
 use executor_util::task::spawn_blocking;
-use executor_volume::{SavedCopy, Volume, VolumeError, VolumeStore};
+use executor_volume::{
+    ArchivePlace, RestoreRequest, SavedCopy, Signals, Volume, VolumeError, VolumeStore,
+};
 use reconciler_core::{
     desired::ClusterShape,
     run_record::{CopyReport, DataAction, RunRecord, VolumeAction, VolumeWork},
@@ -45,6 +51,10 @@ pub struct Job {
     pub cancel: Arc<Notify>,
     /// True if it only checks that the volumes of the nodes to stop will outlast them.
     pub only_checks: bool,
+    /// The number of its task, or zero if it is not journaled.
+    pub task: u64,
+    /// A restore counts the bytes that it has written.
+    pub written: Arc<AtomicU64>,
 }
 
 #[derive(Default)]
@@ -87,18 +97,28 @@ impl Job {
             }
             DataAction::Volume(work) => work,
         };
+        let place = |path| ArchivePlace { host: work.file_host.clone(), path: path_of(path) };
         match &work.action {
             VolumeAction::ScheduledBackup => Err(DataError::Undeclared),
+            VolumeAction::Snapshot(path) if work.deletes_snapshot => {
+                let (store, volume) = self.open(work)?;
+                let at = place(path);
+                self.call(&store.clone(), move || Ok(store.delete_snapshot(&volume, &at)?)).await?;
+                Ok(CopyReport::default())
+            }
             VolumeAction::Backup(path) | VolumeAction::Snapshot(path) => {
                 self.save(work, path_of(path)).await
             }
             VolumeAction::Restore { archive, sha256, name, .. } => {
-                let path = path_of(archive);
-                let found = spawn_blocking(move || SavedCopy::read(path)).await?;
-                if found.manifest.is_none_or(|manifest| manifest.sha256 != *sha256) {
-                    return Err(DataError::ArchiveChanged(name.clone()));
+                // A host makes this check itself.
+                if work.file_host.is_none() {
+                    let path = path_of(archive);
+                    let found = spawn_blocking(move || SavedCopy::read(path)).await?;
+                    if found.manifest.is_none_or(|manifest| manifest.sha256 != *sha256) {
+                        return Err(DataError::ArchiveChanged(name.clone()));
+                    }
                 }
-                self.restore(work, found.path).await
+                self.restore(work, place(archive), sha256.clone()).await
             }
         }
     }
@@ -157,12 +177,22 @@ impl Job {
         Ok(CopyReport { not_kept: lost_properties(&saving.await?), ..CopyReport::default() })
     }
 
-    async fn restore(&self, work: &VolumeWork, archive: PathBuf) -> Result<CopyReport, DataError> {
-        let (store, volume) = self.open(work)?;
+    async fn restore(
+        &self,
+        work: &VolumeWork,
+        source: ArchivePlace,
+        sha256: String,
+    ) -> Result<CopyReport, DataError> {
+        let (mut store, volume) = self.open(work)?;
+        let written = Arc::clone(&self.written);
+        store.signals = Arc::new(Signals { written, ..Signals::default() });
         let guard = CancelOnDrop(store.clone());
+
         let slot = work.slot.clone();
-        let restoring =
-            self.call(&guard.0, move || Ok(store.restore(&volume, slot.as_ref(), &archive)?));
+        let request = RestoreRequest { task: self.task, sha256, is_resumed: self.is_resumed };
+        let restoring = self.call(&guard.0, move || {
+            Ok(store.restore_from(&volume, slot.as_ref(), &source, &request)?)
+        });
         let restored = restoring.await?;
         let mut report = CopyReport {
             slots: restored.slots,

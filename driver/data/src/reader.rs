@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use driver_controller::options::Options;
 use executor_volume::{
-    DatedArchive, HostPath, Manifest, NewArchive, Volume, VolumeError, VolumeReport, VolumeStore,
-    VolumeUser,
+    ArchivePlace, Contents, DatedArchive, HostPath, NewArchive, SavedCopy, Volume, VolumeError,
+    VolumeReport, VolumeStore, VolumeUser,
 };
 use reconciler_core::{desired::ClusterShape, id::LogicalNodeId};
 
@@ -40,13 +40,37 @@ impl VolumeReader {
         self.store.users(&self.volume, slot)
     }
 
-    /// Reads an archive completely, and checks that it fits the volume.
+    /// Reads an archive completely. [`VolumeError::Invalid`] says what is wrong with it.
     pub fn verify(
         &self,
         slot: Option<&LogicalNodeId>,
-        archive: &Path,
-    ) -> Result<Manifest, VolumeError> {
-        self.store.verify(&self.volume, slot, archive)
+        archive: &ArchivePlace,
+    ) -> Result<Contents, VolumeError> {
+        self.store.verify_at(&self.volume, slot, archive)
+    }
+
+    /// Checks that an archive suits the volume, and that there is room for its restore.
+    pub fn check_room(
+        &self,
+        slot: Option<&LogicalNodeId>,
+        contents: &Contents,
+    ) -> Result<(), VolumeError> {
+        self.store.check_room(&self.volume, slot, contents)
+    }
+
+    /// False if `host` or that of the volume is too old to stream an archive.
+    pub fn can_stream_from(&self, host: &str) -> Result<bool, VolumeError> {
+        let hosts = self.store.hosts()?;
+        Ok(hosts.streams_restores(self.volume.run, Some(host))?
+            && hosts.streams_restores(self.volume.run, self.volume.spec.site.as_deref())?)
+    }
+
+    /// The snapshots that the volume's host keeps, each as `HOST:PATH`.
+    pub fn snapshots_on_host(&self) -> Result<Vec<SavedCopy>, VolumeError> {
+        if !self.is_remote() {
+            return Ok(Vec::new());
+        }
+        self.store.snapshots_beside(&self.volume)
     }
 
     /// The file for a new snapshot, by default `snapshot-N`.

@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -45,6 +45,7 @@ pub struct DataTasks {
 struct Running {
     cancel: Arc<Notify>,
     has_read_volume: Arc<AtomicBool>,
+    written: Arc<AtomicU64>,
 }
 
 pub fn register(event_loop: &mut EventLoop) {
@@ -77,7 +78,12 @@ impl Feature for TaskFeature {
 fn answer(cx: &mut Context, call: &DataCall, responder: Responder<DataProgress>) {
     let now = cx.now();
     match cx.controller.answer_data_call(call, now) {
-        Ok((progress, commit)) => {
+        Ok((mut progress, commit)) => {
+            let running = &cx.features.get::<DataTasks>().running;
+            if let Some(job) = running.get(&progress.task.number) {
+                progress.written = job.written.load(Ordering::Relaxed);
+            }
+
             if !std::mem::replace(&mut cx.work.has_client, true) {
                 cx.facts.request_pass();
             }
@@ -266,6 +272,8 @@ impl Work<Context> for DataTasks {
                 wake();
             }),
             cancel: running.cancel,
+            task: task.number,
+            written: running.written,
             only_checks,
         };
         let worker = Arc::clone(&cx.features.get::<DataTasks>().worker);

@@ -43,4 +43,7 @@ pub struct DataProgress {
     pub is_inherited: bool,
     /// True while any task keeps nodes from running, so that a command's own driver should stay.
     pub keeps_nodes_down: bool,
+    /// The bytes that a restore has written so far.
+    #[serde(default)]
+    pub written: u64,
 }

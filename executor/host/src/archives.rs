@@ -14,7 +14,7 @@ use executor_remote::wire::{
     transfer,
 };
 use executor_util::{disk::LeavingReserve, task::spawn_blocking};
-use executor_volume::{ArchiveInfo, NewArchive, create_private_dir, error::cannot};
+use executor_volume::{ArchiveInfo, Contents, NewArchive, create_private_dir, error::cannot};
 use serde_json::Value;
 use tokio::fs::{self, File};
 
@@ -35,6 +35,12 @@ pub(super) async fn serve(
                 spawn_blocking(move || series.newest_in(&dir)).await.map_err(io::Error::from)?;
             return reply(newest.map_err(cannot("read", path))?);
         }
+        ArchiveCall::Verify(slot) => {
+            let path = path.clone();
+            let verify = move || Contents::of(&path, slot.as_ref(), &AtomicBool::new(false));
+            let verified = spawn_blocking(verify).await.map_err(io::Error::from)?;
+            return reply(verified.map_err(|why| why.to_string()));
+        }
         ArchiveCall::Keep => keep(path, receiver).await.map_err(cannot("write", path))?,
         ArchiveCall::Fetch => {
             transfer::send(File::open(path).await.map_err(cannot("read", path))?, sender).await?;
@@ -44,7 +50,7 @@ pub(super) async fn serve(
     reply(())
 }
 
-fn in_home(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn in_home(path: &Path) -> io::Result<PathBuf> {
     let home = std::env::home_dir().ok_or_else(|| io::Error::other("HOME is not set"))?;
     Ok(home.join(path.strip_prefix("~").unwrap_or(path)).components().collect())
 }

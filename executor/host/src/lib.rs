@@ -18,6 +18,7 @@ mod journal_copy;
 mod orders;
 mod providers;
 mod queries;
+mod restore;
 mod server;
 mod streams;
 mod volumes;

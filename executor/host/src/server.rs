@@ -101,6 +101,7 @@ fn welcome(hello: Hello, host: &mut Option<Arc<Host>>) -> io::Result<Welcome> {
         directory: host.directory.root().to_string_lossy().into_owned(),
         boot: boot.to_owned(),
         held_by: None,
+        streams_restores: true,
     })
 }
 

@@ -15,7 +15,7 @@ use executor_remote::wire::{
 };
 use executor_util::{disk::has_ample_room, task::spawn_blocking};
 use executor_volume::{
-    NotKept, RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir,
+    ArchivePlace, NotKept, RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir,
 };
 use reconciler_model::{
     effect::EffectFailure,
@@ -31,6 +31,7 @@ use super::{
     effects::reply,
     hold::on_host,
     providers::{Host, Runner},
+    restore::Restore,
 };
 
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -112,7 +113,7 @@ impl Drop for Scratch {
 }
 
 /// Ends a copy, or makes a restore undo its work, if its client has left.
-struct CancelOnDrop(VolumeStore);
+pub(super) struct CancelOnDrop(pub(super) VolumeStore);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
@@ -177,6 +178,23 @@ pub(super) async fn serve(
         VolumeCall::Seal { current, fence } => {
             check_fence(host, fence)?;
             reply(blocking(move || store.seal(&volume, &current)).await?.map_err(flat))
+        }
+        VolumeCall::CheckRoom(contents) => {
+            let check = move || store.check_room(&volume, slot.as_ref(), &contents);
+            reply(blocking(check).await?.map_err(flat))
+        }
+        VolumeCall::Snapshots => {
+            reply(blocking(move || store.snapshots_beside(&volume)).await?.map_err(flat))
+        }
+        VolumeCall::DeleteSnapshot(path) => {
+            let at = ArchivePlace { host: None, path };
+            reply(blocking(move || store.delete_snapshot(&volume, &at)).await?.map_err(flat))
+        }
+        VolumeCall::RestoreFrom { path, request } => {
+            host.begin_to_use(runner).await?;
+            let path = path.as_deref().map(super::archives::in_home).transpose()?;
+            let restore = Restore { store, volume, slot, path, request };
+            reply(restore.run(sender, receiver).await?.map_err(flat))
         }
         VolumeCall::Restore => {
             host.begin_to_use(runner).await?;

@@ -1,7 +1,7 @@
 //! Internal: code that providers share.
 //!
-//! It has option readers, fence files, templates, network probes, copies of directory trees, the
-//! client for image registries and the conformance suite.
+//! It has option readers, fence files, templates, network probes, the client for image registries
+//! and the conformance suite.
 //!
 //! May depend on: `executor-os`, `executor-plugin`, `executor-secret`, `executor-util`,
 //! `executor-volume`, `reconciler-model`.
@@ -10,7 +10,6 @@
 pub mod conformance;
 pub mod dns_label;
 pub mod fence_file;
-pub mod file_tree;
 pub mod forward;
 pub mod host_binaries;
 pub mod image_locks;

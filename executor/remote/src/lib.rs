@@ -20,5 +20,5 @@ pub mod rented;
 pub mod tunnel;
 pub mod wire;
 
-pub use client::{RemoteOptions, RemoteProvider, journal_id};
+pub use client::{RemoteOptions, RemoteProvider, RestoreSource, journal_id, leaf};
 pub use wire::calls::{VolumeCall, host_of};

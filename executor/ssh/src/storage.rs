@@ -3,10 +3,11 @@
 use std::{fmt, fs::File, io, sync::atomic::AtomicBool};
 
 use executor_plugin::{BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData};
-use executor_remote::{RemoteProvider, VolumeCall};
+use executor_remote::{RemoteProvider, RestoreSource, VolumeCall};
 use executor_volume::{
-    ArchiveInfo, DatedArchive, HostPath, NotKept, RemoteRestore, RemoteVolumes, Series, Signals,
-    Volume, VolumeError, VolumeReport, VolumeUser,
+    ArchiveInfo, ArchivePlace, Contents, DatedArchive, HostPath, NotKept, RemoteRestore,
+    RemoteVolumes, RestoreRequest, Restored, SavedCopy, Series, Signals, Volume, VolumeError,
+    VolumeReport, VolumeUser,
 };
 use reconciler_model::{
     effect::EffectFailure,
@@ -64,6 +65,12 @@ impl Storage {
 
 fn on_host(volume: &Volume, host: &str) -> Volume {
     Volume::new(volume.run, volume.name.clone(), volume.spec.on_host(host))
+}
+
+/// Makes the path of a snapshot on the host of `volume` one of the form `HOST:PATH`.
+fn add_host(saved: &mut SavedCopy, volume: &Volume) {
+    let host = volume.spec.site.as_deref().unwrap_or_default();
+    saved.path = format!("{host}:{}", saved.path.display()).into();
 }
 
 impl RemoteVolumes for Storage {
@@ -168,6 +175,65 @@ impl RemoteVolumes for Storage {
 
     fn delete_archive(&self, at: HostPath<'_>) -> Result<(), VolumeError> {
         Handle::current().block_on(self.host(Some(at.host))?.delete_archive(at))
+    }
+
+    fn streams_restores(&self, run: Uuid, host: Option<&str>) -> Result<bool, VolumeError> {
+        Handle::current().block_on(self.host(host)?.streams_restores(run))
+    }
+
+    fn verify_archive(
+        &self,
+        at: HostPath<'_>,
+        slot: Option<&LogicalNodeId>,
+    ) -> Result<Contents, VolumeError> {
+        Handle::current().block_on(self.host(Some(at.host))?.verify_archive(at, slot))
+    }
+
+    fn check_room(&self, subject: Subject<'_>, contents: &Contents) -> Result<(), VolumeError> {
+        if !self.streams_restores(subject.0.run, subject.0.spec.site.as_deref())? {
+            return Ok(());
+        }
+        self.command(subject, VolumeCall::CheckRoom(Box::new(contents.clone())), None, None)
+    }
+
+    fn restore_from(
+        &self,
+        (volume, slot): Subject<'_>,
+        source: &ArchivePlace,
+        request: &RestoreRequest,
+        signals: &Signals,
+    ) -> Result<Restored, VolumeError> {
+        let holder = self.host(volume.spec.site.as_deref())?;
+        let source = match source.on_host(volume.run) {
+            None => RestoreSource::Here(&source.path),
+            Some(at) if source.host == volume.spec.site => RestoreSource::Beside(at.path),
+            Some(at) => RestoreSource::OtherHost(self.host(Some(at.host))?, at),
+        };
+
+        let restoring = holder.restore_volume((volume, slot), source, request, signals);
+        let mut restored = Handle::current().block_on(restoring)?;
+        if let Some(previous) = &mut restored.previous {
+            add_host(previous, volume);
+        }
+        Ok(restored)
+    }
+
+    fn snapshots(&self, volume: &Volume) -> Result<Vec<SavedCopy>, VolumeError> {
+        if !self.streams_restores(volume.run, volume.spec.site.as_deref())? {
+            return Ok(Vec::new());
+        }
+
+        let mut all: Vec<SavedCopy> =
+            self.command((volume, None), VolumeCall::Snapshots, None, None)?;
+        for saved in &mut all {
+            add_host(saved, volume);
+        }
+        Ok(all)
+    }
+
+    fn delete_snapshot(&self, volume: &Volume, at: &ArchivePlace) -> Result<(), VolumeError> {
+        let there = on_host(volume, at.host.as_deref().unwrap_or_default());
+        self.command((&there, None), VolumeCall::DeleteSnapshot(at.path.clone()), None, None)
     }
 
     fn restore(

@@ -38,6 +38,25 @@ pub fn has_ample_room(dir: &Path, bytes: u64) -> bool {
     statvfs(dir).is_ok_and(|disk| free_bytes(&disk) >= bytes.saturating_add(2 * reserve(&disk)))
 }
 
+/// The space on one file system.
+#[derive(Clone, Copy, Debug)]
+pub struct Room {
+    pub device: u64,
+    pub free: u64,
+    /// The part of the free space that [`LeavingReserve`] does not use.
+    pub reserve: u64,
+}
+
+impl Room {
+    /// The room at `path`, which need not exist. `None` if its file system reports no size.
+    pub fn at(path: &Path) -> Option<Self> {
+        let existing = path.ancestors().find(|dir| dir.exists())?;
+        let disk = statvfs(existing).ok().filter(|disk| disk.f_blocks > 0)?;
+        let device = existing.metadata().ok()?.dev();
+        Some(Self { device, free: free_bytes(&disk), reserve: reserve(&disk) })
+    }
+}
+
 const fn free_bytes(disk: &StatVfs) -> u64 {
     disk.f_bavail.saturating_mul(disk.f_frsize)
 }

@@ -24,9 +24,6 @@ use super::{
     store::{MIN_FREE_MIB, VolumeStore},
 };
 
-/// The least space that an item is assumed to take.
-const DISK_BLOCK: u64 = 4096;
-
 impl VolumeStore {
     /// Creates a volume from `from`, which is the output of [`Self::stream`] followed by its header. A
     /// per-slot volume is first created without a `slot` and without content, and then gets each slot.
@@ -100,15 +97,14 @@ impl VolumeStore {
     /// Writes the content, and leaves `min_free` of the disk to the nodes that run here.
     fn fill(&self, part: Part<'_>, from: &mut dyn Read) -> io::Result<(Manifest, Expected)> {
         let reserve = u64::from(part.volume.spec.min_free_mib.unwrap_or(MIN_FREE_MIB)) << 20;
-        let room =
-            self.backend.free_bytes(part).map_or(u64::MAX, |free| free.saturating_sub(reserve));
+        let room = self.room(part).map_or(u64::MAX, |room| room.free.saturating_sub(reserve));
         let from = RefCell::new(from);
         let result = RefCell::new(None);
         self.backend.overwrite(part, &|sink| {
             let mut expected = Expected::default();
             let mut used = 0_u64;
             let mut write = |item: &Item, data: &mut dyn Read| {
-                used = used.saturating_add(stored_bytes(item));
+                used = used.saturating_add(item.disk_bytes());
                 if used > room {
                     let text =
                         format!("{part} does not fit into the {} that are free", byte_size(room));
@@ -123,13 +119,4 @@ impl VolumeStore {
         })?;
         result.into_inner().ok_or_else(|| io::Error::other("the content was not read"))
     }
-}
-
-fn stored_bytes(item: &Item) -> u64 {
-    let content = match (&item.extents, &item.kind) {
-        (Some(extents), _) => extents.iter().map(|extent| extent.end - extent.start).sum(),
-        (None, Kind::File(size)) => *size,
-        (None, _) => 0,
-    };
-    content.max(DISK_BLOCK)
 }

@@ -1,6 +1,6 @@
 //! The operations through which a provider holds volumes.
 
-use std::{fmt, io};
+use std::{fmt, io, path::PathBuf};
 
 use reconciler_model::{
     desired::{VolumeAccess, VolumeSpec},
@@ -92,6 +92,15 @@ pub struct VolumeUser {
     pub non_exhaustive: (),
 }
 
+/// The directory of a part, if this process can read it.
+pub struct Directory {
+    pub path: PathBuf,
+    /// False if others may have it open or mounted, so that it must stay the same one.
+    pub is_replaceable: bool,
+    /// True if a directory beside it outlasts the deletion of the volume.
+    pub keeps_neighbours: bool,
+}
+
 /// Stores volumes. All calls block.
 pub trait VolumeBackend: Send + Sync + fmt::Debug {
     /// Gives all parts of `volume` its declared size.
@@ -129,9 +138,10 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
     /// Deletes a part that is present.
     fn delete(&self, part: Part<'_>) -> io::Result<()>;
 
-    /// The space left on the file system of a part, which need not exist. `None` if it cannot be
-    /// measured.
-    fn free_bytes(&self, part: Part<'_>) -> Option<u64>;
+    /// A path on the file system of a part, which need not exist. `None` if that is on another machine.
+    fn disk(&self, _part: Part<'_>) -> Option<PathBuf> {
+        None
+    }
 
     /// The total length of its files, if it can be measured.
     fn size(&self, part: Part<'_>) -> Option<u64>;
@@ -142,10 +152,13 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
     /// leaves out or cannot see.
     fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()>;
 
-    /// Replaces the content in one atomic step. Returns false, having changed nothing, if that is
-    /// not possible for this part.
-    fn swap(&self, _part: Part<'_>, _content: Source<'_>) -> io::Result<bool> {
-        Ok(false)
+    fn directory(&self, _part: Part<'_>) -> io::Result<Option<Directory>> {
+        Ok(None)
+    }
+
+    /// Drops what the backend remembers about the content, before its directory is replaced.
+    fn forget_content(&self, _part: Part<'_>) -> io::Result<()> {
+        Ok(())
     }
 
     /// Deletes the content and writes new content. A failure may leave any mixture of the two.

@@ -13,7 +13,8 @@ use super::{
     error::VolumeError,
     losses::Losses,
     received::{NewArchive, Streamed},
-    snapshots::SavedCopy,
+    remote::ArchivePlace,
+    snapshots::{SavedCopy, Snapshots},
     state::{Gate, Lock, Marker, create_private_dir},
     store::{VolumeStore, parts},
 };
@@ -30,12 +31,40 @@ impl VolumeStore {
     ) -> Result<std::path::PathBuf, VolumeError> {
         let (all, of) = (self.snapshots(), &volume.name);
         let path = name.map_or_else(|| all.next(of, "snapshot"), |name| all.path(of, name))?;
-        if let (Some(name), true) = (name, path.exists()) {
+        if let Some(name) = name
+            && (path.exists() || path.with_extension("").exists())
+        {
             let whole = volume.whole();
             return Err(VolumeError::Invalid(format!("{whole} already has a snapshot `{name}`")));
         }
         path.parent().map_or(Ok(()), create_private_dir)?;
         Ok(path)
+    }
+
+    /// The snapshots of `volume` in this store's directory, or for a remote store on the volume's host.
+    #[doc(hidden)]
+    pub fn snapshots_beside(&self, volume: &Volume) -> Result<Vec<SavedCopy>, VolumeError> {
+        match &self.remote {
+            Some(remote) => remote.snapshots(volume),
+            None => Ok(self.snapshots().of(&volume.name)?),
+        }
+    }
+
+    /// Deletes a snapshot of `volume`, if it exists.
+    #[doc(hidden)]
+    pub fn delete_snapshot(&self, volume: &Volume, at: &ArchivePlace) -> Result<(), VolumeError> {
+        let name = at.path.file_stem().unwrap_or_default().to_string_lossy();
+        if at.host.is_some() {
+            return self.hosts()?.delete_snapshot(volume, at);
+        }
+
+        // An unfinished restore may need this very snapshot to put the content back.
+        let _command = self.state(volume).command(volume)?;
+        self.undo_killed_restore(volume)?;
+
+        // The volume may have had another provider when the snapshot was made.
+        let provider_dir = at.path.ancestors().nth(3).unwrap_or(&at.path);
+        Snapshots::new(provider_dir).delete(&volume.name, &name)
     }
 
     /// Writes a volume, or one slot's copy of it, to the new file `target`. The file appears only

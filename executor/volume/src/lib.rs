@@ -16,24 +16,30 @@ mod arrival;
 pub mod backend;
 mod copy;
 pub mod error;
+pub mod file_tree;
 pub mod losses;
 mod received;
 mod remote;
 mod restore;
+mod room;
 mod seal;
 mod series;
 mod snapshots;
 mod state;
 mod store;
+mod swap;
 mod undo;
 
-pub use archive::manifest::Manifest;
+pub use archive::{
+    manifest::Manifest,
+    read::{Contents, Reopen},
+};
 pub use backend::{Volume, VolumeUser};
 pub use error::VolumeError;
 pub use losses::{FileProperty, NotKept};
 pub use received::{ArchiveInfo, NewArchive, Streamed};
-pub use remote::{HostPath, RemoteRestore, RemoteVolumes};
-pub use restore::Restored;
+pub use remote::{ArchivePlace, HostPath, RemoteRestore, RemoteVolumes};
+pub use restore::{RestoreRequest, Restored};
 pub use series::{DatedArchive, Series};
 pub use snapshots::{SavedCopy, Snapshots};
 pub use state::{Lock, create_private_dir};

@@ -1,7 +1,13 @@
 //! Volumes on another machine, where a store of its own does the work and holds the locks.
-//! Archives, and so snapshots, are kept on this machine.
+//! Snapshots are kept on this machine, except those that a restore or a deletion makes there.
 
-use std::{fmt, fs::File, io, path::Path, sync::atomic::AtomicBool};
+use std::{
+    fmt,
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+    sync::atomic::AtomicBool,
+};
 
 use reconciler_model::{
     effect::EffectFailure,
@@ -10,12 +16,15 @@ use reconciler_model::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    archive::item::{Sink, Source},
+    archive::{
+        item::{Sink, Source},
+        read::Contents,
+    },
     backend::{Found, Part, Volume, VolumeBackend, VolumeUser},
     error::VolumeError,
     losses::{Losses, NotKept},
     received::{ArchiveInfo, NewArchive},
-    restore::Restored,
+    restore::{PREVIOUS, RestoreRequest, Restored},
     series::{DatedArchive, Series},
     snapshots::{SavedCopy, Snapshots},
     state::create_private_dir,
@@ -33,7 +42,21 @@ pub struct HostPath<'a> {
     pub path: &'a Path,
 }
 
-/// The result of a restore on another machine.
+/// An archive or a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ArchivePlace {
+    /// `None` for this machine.
+    pub host: Option<String>,
+    pub path: PathBuf,
+}
+
+impl ArchivePlace {
+    pub fn on_host(&self, run: Uuid) -> Option<HostPath<'_>> {
+        Some(HostPath { run, host: self.host.as_ref()?, path: &self.path })
+    }
+}
+
+/// The result of [`RemoteVolumes::restore`].
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RemoteRestore {
     slots: Vec<LogicalNodeId>,
@@ -97,8 +120,34 @@ pub trait RemoteVolumes: Send + Sync + fmt::Debug {
 
     fn delete_archive(&self, at: HostPath<'_>) -> Result<(), VolumeError>;
 
-    /// Writes the content that is replaced to `previous`, if there is any. Once `cancelled` is set,
-    /// it makes the other machine undo its work, and waits for that.
+    /// False for a host with a binary up to version 0.1.4. It has none of the next five calls.
+    fn streams_restores(&self, run: Uuid, host: Option<&str>) -> Result<bool, VolumeError>;
+
+    fn verify_archive(
+        &self,
+        at: HostPath<'_>,
+        slot: Option<&LogicalNodeId>,
+    ) -> Result<Contents, VolumeError>;
+
+    fn check_room(&self, subject: Subject<'_>, contents: &Contents) -> Result<(), VolumeError>;
+
+    /// The archive passes through this machine, but not its disk. After a cancellation, this waits
+    /// until the host has undone its work.
+    fn restore_from(
+        &self,
+        subject: Subject<'_>,
+        source: &ArchivePlace,
+        request: &RestoreRequest,
+        signals: &Signals,
+    ) -> Result<Restored, VolumeError>;
+
+    fn snapshots(&self, volume: &Volume) -> Result<Vec<SavedCopy>, VolumeError>;
+
+    fn delete_snapshot(&self, volume: &Volume, at: &ArchivePlace) -> Result<(), VolumeError>;
+
+    /// Restores as versions up to 0.1.4 do: through a file on the host. Writes the content that is
+    /// replaced to `previous`, if there is any. Once `cancelled` is set, it makes the host undo its
+    /// work, and waits for that.
     fn restore(
         &self,
         subject: Subject<'_>,
@@ -114,7 +163,7 @@ pub(super) fn restore(
     from: SavedCopy,
     (snapshots, cancelled): (&Snapshots, &AtomicBool),
 ) -> Result<Restored, VolumeError> {
-    let target = snapshots.next(&subject.0.name, "before-restore")?;
+    let target = snapshots.next(&subject.0.name, PREVIOUS)?;
     target.parent().map_or(Ok(()), create_private_dir)?;
     let new = NewArchive::create(&target)?;
     let RemoteRestore { slots, not_kept, not_saved } =
@@ -158,10 +207,6 @@ impl VolumeBackend for Elsewhere {
 
     fn delete(&self, _: Part<'_>) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn free_bytes(&self, _: Part<'_>) -> Option<u64> {
-        None
     }
 
     fn size(&self, _: Part<'_>) -> Option<u64> {

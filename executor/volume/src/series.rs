@@ -28,34 +28,58 @@ pub struct DatedArchive {
     /// If this archive has no files: the newest one that has some.
     #[serde(default)]
     pub last_with_files: Option<String>,
+    /// All archives that have files, the newest first.
+    #[serde(default)]
+    pub with_files: Vec<String>,
 }
+
+/// The length of the end of a file name, such as `20270131T030000Z.tar`.
+const TIME_LENGTH: usize = 20;
 
 impl Series {
     pub fn newest_in(&self, dir: &Path) -> io::Result<Option<DatedArchive>> {
         let mut newest = None;
-        let mut with_files = None;
+        let mut with_files = Vec::new();
+        let mut unreadable = None;
         for entry in if_found(fs::read_dir(dir))?.into_iter().flatten() {
             let path = entry?.path();
             let name = path.file_name().unwrap_or_default().as_encoded_bytes();
-            if !name.starts_with(self.prefix.as_bytes()) || !name.ends_with(b"Z.tar") {
+            let time = name.strip_prefix(self.prefix.as_bytes()).unwrap_or_default();
+            if time.len() != TIME_LENGTH || !time.ends_with(b"Z.tar") {
                 continue;
             }
+
             let copy = SavedCopy::read(path);
-            if let Some(manifest) = copy.manifest
-                && !manifest.lacks_slots
+            let path = copy.path.to_string_lossy().into_owned();
+            let Some(manifest) = copy.manifest else {
+                unreadable = unreadable.max(Some(path));
+                continue;
+            };
+            if !manifest.lacks_slots
                 && manifest.run == self.run
                 && manifest.volume == self.volume
                 && (manifest.writers_stopped || !self.needs_stop)
             {
-                let path = copy.path.to_string_lossy().into_owned();
                 if manifest.files > 0 {
-                    with_files = with_files.max(Some((manifest.created, path.clone())));
+                    with_files.push((manifest.created, path.clone()));
                 }
                 newest = newest.max(Some((manifest.created, path)));
             }
         }
-        let Some((created, path)) = newest else { return Ok(None) };
-        let last_with_files = with_files.map(|(_, other)| other).filter(|other| *other != path);
-        Ok(Some(DatedArchive { created, path, last_with_files }))
+
+        with_files.sort();
+        let with_files: Vec<_> = with_files.into_iter().rev().map(|(_, path)| path).collect();
+        let (created, path) = newest.unwrap_or_default();
+
+        // Passing over a later archive would restore older data than the user expects.
+        if let Some(path) = unreadable.filter(|damaged| *damaged > path) {
+            return Ok(Some(DatedArchive { created, path, last_with_files: None, with_files }));
+        }
+        if path.is_empty() {
+            return Ok(None);
+        }
+
+        let last_with_files = with_files.first().filter(|other| **other != path).cloned();
+        Ok(Some(DatedArchive { created, path, last_with_files, with_files }))
     }
 }

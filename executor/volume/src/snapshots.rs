@@ -1,4 +1,5 @@
-//! The snapshots of a provider's volumes: the archives `snapshots/VOLUME/NAME.tar`.
+//! The snapshots of a provider's volumes: the archives `snapshots/VOLUME/NAME.tar`, and the directories
+//! `snapshots/VOLUME/NAME` that restores have kept.
 
 use std::{
     fs::{self, File},
@@ -7,30 +8,32 @@ use std::{
 };
 
 use reconciler_model::id::ResourceName;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{
     archive::manifest::Manifest,
     error::{VolumeError, cannot, if_found},
+    file_tree::remove_tree,
     losses::NotKept,
+    swap::Kept,
 };
 
 /// The longest name of a snapshot.
 const NAME_MAX: usize = 100;
 
 /// A snapshot or a backup.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SavedCopy {
     /// The snapshot's name, or the backup's file name without its extension.
     pub name: String,
-    /// The archive.
+    /// The archive, or the directory that a restore has kept. One on a host is `HOST:PATH`.
     pub path: PathBuf,
     /// Its description. `None` if the file is damaged.
     #[serde(flatten)]
     pub manifest: Option<Manifest>,
     /// What the copy could not keep. It is known only to the command that made the copy.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_kept: Vec<NotKept>,
 }
 
@@ -38,6 +41,10 @@ impl SavedCopy {
     /// Describes the archive at `path` by its manifest, without verifying it.
     #[doc(hidden)]
     pub fn read(path: PathBuf) -> Self {
+        if let Some(kept) = Kept::of(&path) {
+            return Self::new(path, Some(kept.manifest));
+        }
+
         let manifest = File::open(&path).and_then(|mut file| Manifest::read(&mut file));
         Self::new(path, manifest.ok())
     }
@@ -71,10 +78,17 @@ impl Snapshots {
     /// # Errors
     /// Fails if the directory cannot be read.
     pub fn of(&self, volume: &ResourceName) -> io::Result<Vec<SavedCopy>> {
-        let names = names(&self.0.join(volume.as_str()))?;
-        let paths =
-            names.iter().filter_map(|name| self.path(volume, name.strip_suffix(".tar")?).ok());
-        let mut all: Vec<_> = paths.map(SavedCopy::read).collect();
+        let mut all = Vec::new();
+        for name in names(&self.0.join(volume.as_str()))? {
+            let archive = name.strip_suffix(".tar");
+            let Ok(path) = self.path(volume, archive.unwrap_or(&name)) else { continue };
+            let directory = path.with_extension("");
+            if archive.is_some() {
+                all.push(SavedCopy::read(path));
+            } else if directory.is_dir() {
+                all.push(SavedCopy::read(directory));
+            }
+        }
         all.sort_by_key(|one| (one.manifest.as_ref().map(|it| it.created), one.name.clone()));
         Ok(all)
     }
@@ -93,10 +107,30 @@ impl Snapshots {
         Ok(self.0.join(volume.as_str()).join(format!("{name}.tar")))
     }
 
+    pub(super) fn root(&self) -> &Path {
+        &self.0
+    }
+
+    /// Deletes a snapshot, if it exists.
+    pub(super) fn delete(&self, volume: &ResourceName, name: &str) -> Result<(), VolumeError> {
+        let archive = self.path(volume, name)?;
+        let directory = archive.with_extension("");
+        let remove = |file: &Path| if_found(fs::remove_file(file)).map_err(cannot("delete", file));
+
+        // Without its description, a directory that is half deleted is listed as damaged.
+        remove(&archive)?;
+        remove(&archive.with_extension("json"))?;
+        if let Some(real) = if_found(fs::canonicalize(&directory))? {
+            remove_tree(&real).map_err(cannot("delete", &real))?;
+        }
+        remove(&directory)?;
+        Ok(())
+    }
+
     /// The file `PREFIX-N`, with a number above those in use.
     pub(super) fn next(&self, volume: &ResourceName, prefix: &str) -> Result<PathBuf, VolumeError> {
         let number = |name: &String| -> Option<u64> {
-            name.strip_prefix(prefix)?.strip_prefix('-')?.strip_suffix(".tar")?.parse().ok()
+            name.strip_prefix(prefix)?.strip_prefix('-')?.split('.').next()?.parse().ok()
         };
         let last = names(&self.0.join(volume.as_str()))?.iter().filter_map(number).max();
         self.path(volume, &format!("{prefix}-{}", last.unwrap_or(0).saturating_add(1)))

@@ -5,11 +5,11 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
-use executor_util::documents::Documents;
+use executor_util::{disk::Room, documents::Documents};
 use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +43,8 @@ pub struct Signals {
     pub cancelled: AtomicBool,
     /// See [`VolumeStore::until_read`].
     pub read: tokio::sync::Notify,
+    /// The bytes that a restore has written.
+    pub written: Arc<AtomicU64>,
 }
 
 /// The result of inspecting a volume.
@@ -261,10 +263,14 @@ impl VolumeStore {
         }
     }
 
+    pub(super) fn room(&self, part: Part<'_>) -> Option<Room> {
+        Room::at(&self.backend.disk(part)?)
+    }
+
     pub(super) fn check_space(&self, part: Part<'_>) -> Result<(), VolumeError> {
         let wanted = u64::from(part.volume.spec.min_free_mib.unwrap_or(MIN_FREE_MIB));
-        let free = (wanted > 0).then(|| self.backend.free_bytes(part)).flatten();
-        match free.map(|bytes| bytes >> 20) {
+        let room = (wanted > 0).then(|| self.room(part)).flatten();
+        match room.map(|room| room.free >> 20) {
             Some(free) if free < wanted => Err(VolumeError::NoSpace(format!(
                 "{part} needs {wanted} MiB of free space, but its file system has {free} MiB; free some space, or lower `min_free` in [volume.{}]",
                 part.volume.name
@@ -330,6 +336,8 @@ impl VolumeStore {
         let state = self.state(volume);
         if back_up {
             self.undo_killed_restore(volume)?;
+        } else {
+            self.settle_killed_swap(volume)?;
         }
         let slots = self.slots(volume)?;
         let present = if self.exists(volume)? { parts(volume, &slots) } else { Vec::new() };

@@ -10,12 +10,13 @@ use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    archive::read::Archive,
+    archive::{item::fingerprint, read::Archive},
     backend::{Found, Part, Volume},
     error::{VolumeError, cannot, if_found},
     losses::Losses,
     state::Marker,
     store::VolumeStore,
+    swap::Swap,
 };
 
 /// How to undo a restore.
@@ -24,6 +25,9 @@ pub(super) struct Undo {
     /// The snapshot of the earlier content, unless there was none.
     pub(super) snapshot: Option<String>,
     pub(super) parts: Vec<Changed>,
+    /// Set if the restore exchanges a directory, and so changes nothing in place.
+    #[serde(default)]
+    pub(super) swap: Option<Swap>,
 }
 
 /// A part that the restore changes.
@@ -74,8 +78,18 @@ impl VolumeStore {
         self.undo_killed_restore(part.volume)
     }
 
+    /// Ends an exchange that was killed, if there was one. The caller holds the command lock.
+    pub(super) fn settle_killed_swap(&self, volume: &Volume) -> Result<(), VolumeError> {
+        if let Some(Undo { swap: Some(swap), .. }) = self.recorded_undo(volume)? {
+            self.settle(volume, &swap)?;
+        }
+        Ok(())
+    }
+
     /// Undoes a restore that was killed, if there was one. The caller holds the command lock.
     pub(super) fn undo_killed_restore(&self, volume: &Volume) -> Result<(), VolumeError> {
+        self.settle_killed_swap(volume)?;
+
         let Some(undo) = self.recorded_undo(volume)? else { return Ok(()) };
         let parts: Vec<_> = undo.parts.iter().map(|it| it.of(volume)).collect();
         let mut is_unfinished = false;
@@ -111,7 +125,8 @@ impl VolumeStore {
             if changed.was_present {
                 let has = |it: &&Archive<'_>| part.slot.is_none_or(|slot| it.slots.contains(slot));
                 let Some(saved) = saved.as_ref().filter(has) else { continue };
-                self.write_and_compare(part, saved, part.slot, &mut Losses::default())?;
+                let wanted = fingerprint(&|sink| saved.export(part.slot, sink))?;
+                self.write_and_compare(part, saved, part.slot, wanted, &mut Losses::default())?;
             } else if self.backend.find(part)? == Found::Present {
                 self.backend.delete(part)?;
             }

@@ -35,14 +35,10 @@ fn can_replace(newer: &BackupFile, older: &BackupFile) -> bool {
 
 /// The action that the schedule of `volume` declares.
 pub(crate) fn action(desired: &ClusterShape, volume: &ResourceName) -> Option<DataAction> {
-    Some(DataAction::Volume(Box::new(VolumeWork {
-        volume: volume.clone(),
-        spec: desired.volume(volume)?.clone(),
-        file: None,
-        slot: None,
-        stop: desired.run_settings().backups.get(volume)?.stop,
-        action: VolumeAction::ScheduledBackup,
-    })))
+    let spec = desired.volume(volume)?.clone();
+    let stop = desired.run_settings().backups.get(volume)?.stop;
+    let work = VolumeWork::new(volume.clone(), spec, VolumeAction::ScheduledBackup);
+    Some(DataAction::Volume(Box::new(VolumeWork { stop, ..work })))
 }
 
 /// True if the schedule of `volume` has a run that has not ended.

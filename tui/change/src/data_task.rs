@@ -10,6 +10,7 @@ use driver_protocol::{
     Frontend, RefusalCode, Requester,
     data_task::{DataCall, DataOrder, DataProgress, DataRequest},
 };
+use executor_util::disk::byte_size;
 use reconciler_core::{
     data_task::Restart,
     id::LogicalNodeId,
@@ -33,6 +34,7 @@ const POLL_MIN: Duration = Duration::from_millis(10);
 const POLL_MAX: Duration = Duration::from_millis(500);
 /// A task that waits for its turn for longer than this says so.
 const LONG_WAIT: Duration = Duration::from_secs(3);
+const PROGRESS_PERIOD: Duration = Duration::from_secs(5);
 
 /// A task that has ended.
 pub struct Ended {
@@ -131,8 +133,9 @@ pub async fn follow(
                 continue;
             }
         };
-        let DataProgress { task, restart, is_inherited, keeps_nodes_down } = progress;
+        let DataProgress { task, restart, is_inherited, keeps_nodes_down, written } = progress;
         notes.show(context, &task, began);
+        notes.show_progress(written);
         if let TaskStage::Ended(end) = task.stage {
             let is_late = *deadline.get_or_insert(Instant::now() + START_TIMEOUT) <= Instant::now();
             let is_needed = keeps_nodes_down && session.is_own();
@@ -168,9 +171,22 @@ struct Notes {
     waiting: bool,
     stopping: bool,
     starting: bool,
+    next_progress: Option<Instant>,
 }
 
 impl Notes {
+    fn show_progress(&mut self, written: u64) {
+        if written == 0 {
+            return;
+        }
+
+        let now = Instant::now();
+        if now >= *self.next_progress.get_or_insert(now + PROGRESS_PERIOD) {
+            self.next_progress = None;
+            print::note(format!("{} written", byte_size(written)));
+        }
+    }
+
     fn show(&mut self, context: &Context, task: &DataTask, began: Instant) {
         let is_queued = task.stage == TaskStage::Queued && task.volume().is_some();
         if is_queued && began.elapsed() > LONG_WAIT && !self.waiting {
@@ -211,6 +227,8 @@ pub async fn run_here(
         is_resumed: false,
         note_read: Arc::new(|| {}),
         cancel: Arc::default(),
+        task: 0,
+        written: Arc::default(),
     };
     let mut running = Box::pin(driver_data::run_without_journal(&job));
     tokio::select! {

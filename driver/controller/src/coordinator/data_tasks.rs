@@ -66,6 +66,7 @@ impl Controller {
             keeps_nodes_down: record.stopped().next().is_some()
                 || record.restoring().next().is_some(),
             task,
+            written: 0,
         };
         Ok((progress, (record != before || !commit.is_empty()).then_some(commit)))
     }

@@ -90,7 +90,7 @@ pub(crate) fn order(
 fn on_volume(state: &Controller, action: VolumeAction) -> Option<DataAction> {
     let volume = "data".parse().ok()?;
     let spec = state.shape().volume(&volume)?.clone();
-    let work = VolumeWork { volume, spec, file: None, slot: None, stop: true, action };
+    let work = VolumeWork { stop: true, ..VolumeWork::new(volume, spec, action) };
     Some(DataAction::Volume(Box::new(work)))
 }
 

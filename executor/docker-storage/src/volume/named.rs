@@ -19,14 +19,12 @@ use executor_docker_engine::{
     error::{EngineError, Problem},
     fence_file::RecordedFence,
 };
-use executor_kit::{
-    fence_file::{FenceFile, check_fence},
-    file_tree,
-};
+use executor_kit::fence_file::{FenceFile, check_fence};
 use executor_volume::{
     Volume, VolumeUser,
     archive::item::{Sink, Source},
-    backend::{Found, Part, VolumeBackend},
+    backend::{Directory, Found, Part, VolumeBackend},
+    file_tree,
     losses::Losses,
 };
 use reconciler_model::{
@@ -104,7 +102,7 @@ impl NamedVolumes {
 
     /// The directory of a part, if this process can use it in place of the engine's API, which loses
     /// holes, ACLs and most extended attributes, and cannot replace the content in one step.
-    fn directory(&self, part: Part<'_>) -> io::Result<Option<PathBuf>> {
+    fn mountpoint(&self, part: Part<'_>) -> io::Result<Option<PathBuf>> {
         if !self.engine.host.is_here() || !rustix::process::geteuid().is_root() {
             return Ok(None);
         }
@@ -229,16 +227,17 @@ impl VolumeBackend for NamedVolumes {
     }
 
     /// The engine does not report free space, so it is known only if its files are on this machine.
-    fn free_bytes(&self, part: Part<'_>) -> Option<u64> {
+    fn disk(&self, part: Part<'_>) -> Option<PathBuf> {
         if !self.engine.host.is_here() {
             return None;
         }
-        let measure = |found: &Value, key: &str| rustix::fs::statvfs(found[key].as_str()?).ok();
+
+        let existing = |found: &Value, key: &str| {
+            found[key].as_str().map(PathBuf::from).filter(|path| path.exists())
+        };
         let own = if is_virtual(part) { None } else { self.inspect(part).ok()? };
-        let facts = own.as_ref().and_then(|found| measure(found, "Mountpoint"));
-        let facts =
-            facts.or_else(|| measure(&self.get("/info".to_owned()).ok()?, "DockerRootDir"))?;
-        Some(facts.f_bavail.saturating_mul(facts.f_frsize))
+        let mountpoint = own.as_ref().and_then(|found| existing(found, "Mountpoint"));
+        mountpoint.or_else(|| existing(&self.get("/info".to_owned()).ok()?, "DockerRootDir"))
     }
 
     fn size(&self, part: Part<'_>) -> Option<u64> {
@@ -255,21 +254,25 @@ impl VolumeBackend for NamedVolumes {
     }
 
     fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
-        match self.directory(part)? {
+        match self.mountpoint(part)? {
             Some(dir) => file_tree::walk(&dir, sink, losses),
             None => Transfer::open(&self.engine, part)?.download(sink, losses),
         }
     }
 
     /// The engine looks the directory up whenever it starts a container, so it may be a new one.
-    fn swap(&self, part: Part<'_>, content: Source<'_>) -> io::Result<bool> {
-        forget_volume(&self.state_dir, part)?;
-        self.directory(part)?.map_or(Ok(false), |dir| file_tree::swap(&dir, content))
+    fn directory(&self, part: Part<'_>) -> io::Result<Option<Directory>> {
+        let path = self.mountpoint(part)?;
+        Ok(path.map(|path| Directory { path, is_replaceable: true, keeps_neighbours: false }))
+    }
+
+    fn forget_content(&self, part: Part<'_>) -> io::Result<()> {
+        forget_volume(&self.state_dir, part)
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {
         forget_volume(&self.state_dir, part)?;
-        if let Some(dir) = self.directory(part)? {
+        if let Some(dir) = self.mountpoint(part)? {
             return file_tree::overwrite(&dir, content);
         }
         let transfer = Transfer::open(&self.engine, part)?;

@@ -206,10 +206,6 @@ impl VolumeBackend for Claims {
         self.with(part.volume, |owned| wait(owned.remove(Some(&name))))
     }
 
-    fn free_bytes(&self, _part: Part<'_>) -> Option<u64> {
-        None
-    }
-
     fn size(&self, _part: Part<'_>) -> Option<u64> {
         None
     }

@@ -17,7 +17,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_kit::file_tree::remove_tree;
+use executor_volume::file_tree::remove_tree;
 use reconciler_model::{
     desired::NodeSpec,
     id::{PlanHash, Uuid},

@@ -12,26 +12,22 @@ use std::{
     sync::Mutex,
 };
 
-use executor_kit::{
-    fence_file::FenceFile,
-    file_tree::{self, is_mount_point, remove_tree, staging},
-    ledger::names_in,
-};
+use executor_kit::{fence_file::FenceFile, ledger::names_in};
 use executor_plugin::ProviderEnv;
 use executor_util::{atomic_file::write_private, mutex::locked};
 use executor_volume::{
     Volume, VolumeUser,
     archive::item::{Item, Kind, Sink, Source},
-    backend::{Found, Part, VolumeBackend},
+    backend::{Directory, Found, Part, VolumeBackend},
     create_private_dir,
     error::{cannot, if_found},
+    file_tree::{self, is_mount_point, remove_tree, staging},
     losses::Losses,
 };
 use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId},
 };
-use rustix::fs::statvfs;
 
 use super::node;
 use crate::{
@@ -226,9 +222,8 @@ impl VolumeBackend for Directories {
         Ok(())
     }
 
-    fn free_bytes(&self, part: Part<'_>) -> Option<u64> {
-        let facts = self.path(part).ancestors().find_map(|dir| statvfs(dir).ok())?;
-        Some(facts.f_bavail.saturating_mul(facts.f_frsize))
+    fn disk(&self, part: Part<'_>) -> Option<PathBuf> {
+        Some(self.path(part))
     }
 
     fn size(&self, part: Part<'_>) -> Option<u64> {
@@ -250,9 +245,12 @@ impl VolumeBackend for Directories {
         file_tree::walk(&self.path(part), sink, losses)
     }
 
-    fn swap(&self, part: Part<'_>, content: Source<'_>) -> io::Result<bool> {
-        // Others may have an external directory open or mounted, so it must stay the same one.
-        Ok(!part.volume.spec.external && file_tree::swap(&self.path(part), content)?)
+    fn directory(&self, part: Part<'_>) -> io::Result<Option<Directory>> {
+        Ok(Some(Directory {
+            path: self.path(part),
+            is_replaceable: !part.volume.spec.external,
+            keeps_neighbours: part.slot.is_none(),
+        }))
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {

@@ -201,7 +201,7 @@ impl RemoteProvider {
         }
     }
 
-    async fn begin_archive(
+    pub(super) async fn begin_archive(
         &self,
         at: HostPath<'_>,
         call: ArchiveCall,
@@ -209,13 +209,13 @@ impl RemoteProvider {
         self.begin(at.run, Stream::Archive(at.path.to_owned(), call)).await
     }
 
-    async fn begin(&self, run: Uuid, stream: Stream) -> Result<Ends, VolumeError> {
+    pub(super) async fn begin(&self, run: Uuid, stream: Stream) -> Result<Ends, VolumeError> {
         let session = self.0.session(run, None).await.map_err(|failure| other(&failure))?;
         session.begin(Call::Stream(stream), Supplies::default()).map_err(|error| self.failed(error))
     }
 
     /// Adds the host's name.
-    fn failed<E: Into<io::Error>>(&self, error: E) -> VolumeError {
+    pub(super) fn failed<E: Into<io::Error>>(&self, error: E) -> VolumeError {
         other(&self.0.unsent(&error.into())).into()
     }
 }

@@ -230,7 +230,7 @@ fn provider_name(env: &ProviderEnv) -> String {
 }
 
 /// A name for the provider's directory on a host that is also valid in the names of containers.
-fn leaf(provider: &str, host: &str) -> String {
+pub fn leaf(provider: &str, host: &str) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let readable: String = format!("{provider}-{host}").chars().map(plain).take(32).collect();
     format!("{readable}-{:.6}", hex::encode(Sha256::digest(format!("{provider}/{host}"))))

@@ -9,9 +9,11 @@ mod operator;
 mod orders;
 mod provider;
 mod record;
+mod restores;
 mod session;
 mod streams;
 mod volumes;
 
-pub use host::{RemoteOptions, RemoteProvider};
+pub use host::{RemoteOptions, RemoteProvider, leaf};
 pub use operator::journal_id;
+pub use restores::RestoreSource;

@@ -41,6 +41,7 @@ pub(super) struct Session {
     pub(super) identity: OnceLock<String>,
     pub(super) directory: String,
     pub(super) boot: String,
+    pub(super) streams_restores: bool,
     /// The groups whose secrets the host has received.
     pub(super) introduced: Mutex<BTreeSet<GroupId>>,
     /// Whether the run is held for this journal, if that is known.
@@ -102,11 +103,13 @@ impl Session {
                 pumped.run((from, to), outbox, Some(PATIENCE), |_, _| ()).await
             });
             let pump = Pump(task, Arc::clone(&peer));
-            let Welcome { identity, directory, boot, held_by } =
+            let Welcome { identity, directory, boot, held_by, streams_restores } =
                 finish(&mut ends.receiver, |_, _| ()).await?;
             let identity = identity.map_or_else(OnceLock::new, OnceLock::from);
             let (introduced, holds) = Default::default();
-            Ok((Self { peer, identity, directory, boot, introduced, holds }, pump, held_by))
+            let session =
+                Self { peer, identity, directory, boot, streams_restores, introduced, holds };
+            Ok((session, pump, held_by))
         };
         let error: io::Error = match timeout(START_TIMEOUT, start).await {
             Ok(Ok((session, pump, None))) => return Ok((session, pump)),

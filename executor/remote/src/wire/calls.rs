@@ -98,6 +98,9 @@ pub struct Welcome {
     /// Set if another journal holds the run. The host then serves no call.
     #[serde(default)]
     pub held_by: Option<Operator>,
+    /// False up to version 0.1.4, which lacks [`VolumeCall::RestoreFrom`] and the calls that came with it.
+    #[serde(default)]
+    pub streams_restores: bool,
 }
 
 /// A call, with everything that the host cannot look up itself.
@@ -285,6 +288,8 @@ pub enum ArchiveCall {
     /// The host sends it.
     Fetch,
     Delete,
+    /// The host reads it completely. The slot selects one copy of a per-slot archive.
+    Verify(Option<LogicalNodeId>),
 }
 
 /// The item that announces an archive which is sent while its volume is read. Its header follows it.
@@ -306,9 +311,18 @@ pub enum VolumeCall {
     Save,
     /// Like `Save`, and never through the disk.
     Stream,
-    /// The host receives an archive, and sends one of the content that it replaced. An item after
-    /// the archive cancels the restore.
+    /// The restore of versions up to 0.1.4. The host receives an archive, and sends one of the content
+    /// that it replaced. An item after the archive cancels the restore.
     Restore,
+    /// The host restores its own file `path`, or else asks for the archive with [`RestoreNote`]s. An
+    /// item that it has not asked for cancels the restore.
+    RestoreFrom {
+        path: Option<PathBuf>,
+        request: executor_volume::RestoreRequest,
+    },
+    CheckRoom(Box<executor_volume::Contents>),
+    Snapshots,
+    DeleteSnapshot(PathBuf),
     /// The host receives a volume that moves to it, from the driver with this fence.
     Receive(Fence),
     /// The host marks its data as an old copy of the volume on the host `current`.
@@ -316,6 +330,15 @@ pub enum VolumeCall {
         current: String,
         fence: Fence,
     },
+}
+
+/// An item of a host during [`VolumeCall::RestoreFrom`].
+#[derive(Serialize, Deserialize)]
+pub enum RestoreNote {
+    /// It needs the archive, from its start.
+    Send,
+    /// It has written this many bytes.
+    Written(u64),
 }
 
 /// Creates or removes a volume.

@@ -93,21 +93,38 @@ pub(super) async fn receive_chunks(
     Ok(())
 }
 
+/// The end of a [`pipe`] that the connection writes to.
+pub struct Feed(mpsc::Sender<Vec<u8>>);
+
+impl Feed {
+    pub async fn receive(self, from: &mut Receiver) -> io::Result<()> {
+        receive_chunks(from, self.0.clone()).await?;
+        // The reader may have stopped already.
+        drop(self.0.send(Vec::new()).await);
+        Ok(())
+    }
+}
+
+/// Connects a transfer to a reader that blocks. It gets an error unless the transfer completes.
+pub fn pipe() -> (Feed, impl io::Read + Send + 'static) {
+    let (to_reader, chunks) = mpsc::channel(QUEUED);
+    (Feed(to_reader), Drain { chunks, current: io::Cursor::default(), is_complete: false })
+}
+
+/// Makes the receiver of a transfer fail.
+pub async fn break_off(to: &Sender) -> io::Result<()> {
+    to.item(BROKEN, &[]).await
+}
+
 /// Lets `read` read the content on a thread that may block. If the transfer breaks off, `read` gets
 /// an error, and never an early end of the file.
 pub async fn receive_into(
     from: &mut Receiver,
     read: impl FnOnce(&mut dyn io::Read) -> io::Result<()> + Send + 'static,
 ) -> Result<(), TransferError> {
-    let (to_reader, chunks) = mpsc::channel(QUEUED);
-    let mut drain = Drain { chunks, current: io::Cursor::default(), is_complete: false };
-    let reading = spawn_blocking(move || read(&mut drain));
-    let received = receive_chunks(from, to_reader.clone()).await;
-    if received.is_ok() {
-        // The reader may have stopped already.
-        drop(to_reader.send(Vec::new()).await);
-    }
-    drop(to_reader);
+    let (feed, mut reader) = pipe();
+    let reading = spawn_blocking(move || read(&mut reader));
+    let received = feed.receive(from).await;
     let stored = reading.await.unwrap_or_else(|panic| Err(panic.into()));
     received?;
     stored.map_err(TransferError::Local)

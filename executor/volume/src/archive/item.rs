@@ -82,6 +82,17 @@ impl Item {
         Ok(item)
     }
 
+    /// The space that it takes on a usual file system.
+    pub(crate) fn disk_bytes(&self) -> u64 {
+        let content = match (&self.extents, &self.kind) {
+            (Some(extents), _) => extents.iter().map(length).sum(),
+            (None, Kind::File(size)) => *size,
+            (None, Kind::Directory) => 1,
+            (None, Kind::Symlink(_) | Kind::HardLink(_) | Kind::Fifo) => 0,
+        };
+        content.div_ceil(PAGE as u64).saturating_mul(PAGE as u64)
+    }
+
     /// Its tar header, without names and checksum.
     pub fn header(&self) -> Header {
         let (entry_type, size) = match self.kind {

@@ -72,6 +72,14 @@ impl Manifest {
         }
     }
 
+    /// Adds an item to the counts.
+    pub(crate) const fn count(&mut self, item: &Item) {
+        if let Kind::File(size) = item.kind {
+            self.files += 1;
+            self.bytes = self.bytes.saturating_add(size);
+        }
+    }
+
     /// The tar entry, which is [`LENGTH`] bytes long.
     pub(super) fn entry(&self) -> io::Result<Vec<u8>> {
         let json = serde_json::to_string(self)?;

@@ -1,6 +1,7 @@
 //! Reads an archive. Every reading checks the digest, and that no entry leads out of the volume.
 
 use std::{
+    cell::Cell,
     collections::{BTreeSet, HashMap},
     fs::File,
     io::{self, BufReader, Read, Seek as _},
@@ -9,7 +10,10 @@ use std::{
     sync::atomic::AtomicBool,
 };
 
+use executor_os::files::NewFile;
+use executor_util::disk::LeavingReserve;
 use reconciler_model::id::LogicalNodeId;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::{
@@ -18,61 +22,163 @@ use super::{
     manifest::{LENGTH, Manifest},
     tar_stream::read_tar,
 };
-use crate::error::VolumeError;
+use crate::{error::VolumeError, file_tree, losses::Losses, swap::Kept};
 
 /// Receives an item of a slot, or with `None` of the volume.
 type OnItem<'a> = &'a mut dyn FnMut(Option<&LogicalNodeId>, &Item, &mut dyn Read) -> io::Result<()>;
 
-/// A verified archive.
+/// Starts the transfer of an archive from another machine. It can be called repeatedly.
+pub type Reopen<'a> = &'a dyn Fn() -> io::Result<Box<dyn Read>>;
+
+/// The result of reading a whole archive.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Contents {
+    pub manifest: Manifest,
+    /// The slots whose data it holds, if it is per-slot.
+    pub slots: BTreeSet<LogicalNodeId>,
+    /// The space that the selected files take when they are unpacked.
+    pub disk_bytes: u64,
+}
+
+impl Contents {
+    /// Verifies the archive at `path`. `slot` selects one copy of a per-slot archive.
+    pub fn of(
+        path: &Path,
+        slot: Option<&LogicalNodeId>,
+        cancelled: &AtomicBool,
+    ) -> io::Result<Self> {
+        Archive::at(path, cancelled)?.contents(slot)
+    }
+}
+
+/// An archive, or a directory that a restore has kept.
 pub(crate) struct Archive<'a> {
-    file: File,
+    body: Body<'a>,
     cancelled: &'a AtomicBool,
     pub(crate) manifest: Manifest,
-    /// The slots whose data it holds, if it is per-slot.
+    /// The slots whose data it holds. They are known once it is verified.
     pub(crate) slots: BTreeSet<LogicalNodeId>,
+}
+
+enum Body<'a> {
+    File(File),
+    Stream {
+        /// The transfer that the manifest was read from, until it is used.
+        first: Cell<Option<Box<dyn Read>>>,
+        reopen: Reopen<'a>,
+    },
+    Directory {
+        path: PathBuf,
+        slot: Option<LogicalNodeId>,
+    },
 }
 
 impl<'a> Archive<'a> {
     /// Opens and verifies the archive at `path`.
     pub(crate) fn open(path: &Path, cancelled: &'a AtomicBool) -> Result<Self, VolumeError> {
-        let open = || {
-            // Opening a pipe would block, and it could be read only once.
-            if !path.metadata()?.is_file() {
-                return Err(io::Error::other("it is not a regular file"));
-            }
-            Self::verify(File::open(path)?, cancelled)
-        };
-        open().map_err(|why| {
+        Self::at(path, cancelled).and_then(Self::verified).map_err(|why| {
             VolumeError::Invalid(format!("cannot restore {}: {why}", path.display()))
         })
     }
 
-    pub(super) fn verify(mut file: File, cancelled: &'a AtomicBool) -> io::Result<Self> {
+    pub(super) fn verify(file: File, cancelled: &'a AtomicBool) -> io::Result<Self> {
+        Self::of_file(file, cancelled)?.verified()
+    }
+
+    /// Reads only the manifest.
+    pub(crate) fn at(path: &Path, cancelled: &'a AtomicBool) -> io::Result<Self> {
+        if path.metadata()?.is_file() {
+            return Self::of_file(File::open(path)?, cancelled);
+        }
+
+        // Opening a pipe would block, and it could be read only once.
+        let Some(Kept { manifest, slot, .. }) = Kept::of(path) else {
+            return Err(io::Error::other("it is not a regular file"));
+        };
+        let body = Body::Directory { path: path.to_owned(), slot };
+        Ok(Self { body, cancelled, manifest, slots: BTreeSet::new() })
+    }
+
+    fn of_file(mut file: File, cancelled: &'a AtomicBool) -> io::Result<Self> {
         file.rewind()?;
         let manifest = Manifest::read(&mut file)?;
-        let archive = Self { file, cancelled, manifest, slots: BTreeSet::new() };
-        let (mut slots, mut is_empty) = (BTreeSet::new(), true);
-        archive.scan(&mut |slot, _, _| {
+        Ok(Self { body: Body::File(file), cancelled, manifest, slots: BTreeSet::new() })
+    }
+
+    /// Reads only the manifest.
+    pub(crate) fn streamed(reopen: Reopen<'a>, cancelled: &'a AtomicBool) -> io::Result<Self> {
+        let mut rest = reopen()?;
+        let manifest = Manifest::read(&mut rest)?;
+        let body = Body::Stream { first: Cell::new(Some(rest)), reopen };
+        Ok(Self { body, cancelled, manifest, slots: BTreeSet::new() })
+    }
+
+    /// Copies a streamed archive to a file without a name, on the disk of `neighbour`.
+    pub(crate) fn spooled(self, neighbour: &Path) -> io::Result<Self> {
+        if !matches!(self.body, Body::Stream { .. }) {
+            return Ok(self);
+        }
+
+        let file = NewFile::beside(neighbour)?.file.try_clone()?;
+        let entry = self.manifest.entry()?;
+        io::copy(&mut entry.as_slice().chain(self.after_manifest()?), &mut LeavingReserve(&file))?;
+        Ok(Self { body: Body::File(file), ..self })
+    }
+
+    pub(crate) fn verified(self) -> io::Result<Self> {
+        let slots = self.contents(None)?.slots;
+        Ok(Self { slots, ..self })
+    }
+
+    fn contents(&self, selected: Option<&LogicalNodeId>) -> io::Result<Contents> {
+        let mut slots = BTreeSet::new();
+        let mut disk_bytes = 0_u64;
+        let mut is_empty = true;
+        self.scan(&mut |slot, item, _| {
             slots.extend(slot.cloned());
             is_empty = false;
+            if slot.is_none() || selected.is_none() || slot == selected {
+                disk_bytes = disk_bytes.saturating_add(item.disk_bytes());
+            }
             Ok(())
         })?;
+
         if is_empty {
             return Err(io::Error::other("it holds no volume"));
         }
-        Ok(Self { slots, ..archive })
+        Ok(Contents { manifest: self.manifest.clone(), slots, disk_bytes })
     }
 
-    /// Passes the items of `slot`, or with `None` of the volume, to `sink`.
+    /// Passes the items of `slot`, or with `None` of the volume, to `sink`. Damage may show only
+    /// after the last of them.
     pub(crate) fn export(&self, slot: Option<&LogicalNodeId>, sink: Sink<'_>) -> io::Result<()> {
         self.scan(&mut |of, item, data| if of == slot { sink(item, data) } else { Ok(()) })
     }
 
+    fn after_manifest(&self) -> io::Result<Box<dyn Read + '_>> {
+        let mut whole: Box<dyn Read> = match &self.body {
+            Body::File(file) => {
+                let mut file = BufReader::with_capacity(BUFFER, file);
+                file.rewind()?;
+                Box::new(file)
+            }
+            Body::Stream { first, reopen } => match first.take() {
+                Some(rest) => return Ok(rest),
+                None => reopen()?,
+            },
+            Body::Directory { .. } => return Err(io::ErrorKind::IsADirectory.into()),
+        };
+        Manifest::read(&mut whole)?;
+        Ok(whole)
+    }
+
     fn scan(&self, on_item: OnItem<'_>) -> io::Result<()> {
-        let mut file = BufReader::with_capacity(BUFFER, &self.file);
-        file.rewind()?;
-        Manifest::read(&mut file)?;
-        let (mut body, mut seen) = (Digesting::new(file, self.cancelled), Seen::default());
+        if let Body::Directory { path, slot } = &self.body {
+            return self.scan_directory(path, slot.as_ref(), on_item);
+        }
+
+        let mut body = Digesting::new(self.after_manifest()?, self.cancelled);
+        let mut seen = Seen::default();
         let mut caller_failed = false;
         let mut sink = |entry: &Item, data: &mut dyn Read| {
             let slot = slot_of(&entry.path, self.manifest.per_slot)?;
@@ -85,12 +191,33 @@ impl<'a> Archive<'a> {
         if caller_failed {
             return read;
         }
+
         // Damage explains a malformed entry better than the entry does.
         io::copy(&mut body, &mut io::sink())?;
         if body.digest() != self.manifest.sha256 {
             return Err(io::Error::other("it is damaged: its content does not match its digest"));
         }
         read
+    }
+
+    /// A kept directory has no digest, but its counts show a deletion that was interrupted.
+    fn scan_directory(
+        &self,
+        path: &Path,
+        slot: Option<&LogicalNodeId>,
+        on_item: OnItem<'_>,
+    ) -> io::Result<()> {
+        let mut found = Manifest { files: 0, bytes: 0, ..self.manifest.clone() };
+        let mut sink = |item: &Item, data: &mut dyn Read| {
+            found.count(item);
+            on_item(slot, item, &mut Digesting::new(data, self.cancelled))
+        };
+        file_tree::walk(path, &mut sink, &mut Losses::default())?;
+
+        if found != self.manifest {
+            return Err(io::Error::other("it is damaged: its files have been changed"));
+        }
+        Ok(())
     }
 }
 

@@ -13,7 +13,7 @@ use reconciler_model::id::LogicalNodeId;
 
 use super::{
     digest::{BUFFER, Digesting},
-    item::{Item, Kind},
+    item::Item,
     manifest::{LENGTH, Manifest, SPARSE_FORMAT},
     read::{Archive, root_of},
 };
@@ -56,10 +56,7 @@ pub(crate) fn stream(
     let body = Digesting::new(BufWriter::with_capacity(BUFFER, to), cancelled);
     let mut tar = tar::Builder::new(body);
     content(&mut |slot, item, data| {
-        if let Kind::File(size) = item.kind {
-            manifest.files += 1;
-            manifest.bytes = manifest.bytes.saturating_add(size);
-        }
+        manifest.count(item);
         if item.extents.is_some() {
             manifest.format = SPARSE_FORMAT;
         }

@@ -5,9 +5,10 @@ use alloc::vec::Vec;
 use crate::{
     backup,
     desired::{ClusterShape, GroupKind, VolumeAccess},
-    id::LogicalNodeId,
+    id::{LogicalNodeId, ResourceId},
     observed::{ClusterState, NodeRecord},
     reconcile::held_dependency,
+    resource::ResourceState,
     run_record::{DataTask, VolumeWork},
 };
 
@@ -73,6 +74,12 @@ pub struct Restart {
 }
 
 pub fn restart_of(observed: &ClusterState, desired: &ClusterShape, task: &DataTask) -> Restart {
+    // A restored volume counts as lost until it is inspected again.
+    let volume =
+        task.volume().and_then(|name| observed.resource(&ResourceId::volume(name.clone())));
+    let lacks_volume = task.action.only_reads()
+        && volume.is_some_and(|record| record.state == ResourceState::Lost);
+
     let mut restart = Restart::default();
     for node in task.slots.iter().filter_map(|slot| observed.record(slot)) {
         let slot = &node.slot;
@@ -81,7 +88,7 @@ pub fn restart_of(observed: &ClusterState, desired: &ClusterShape, task: &DataTa
             continue;
         }
         let is_blocked = held_dependency(observed, desired, &slot.group).is_some();
-        if is_blocked || is_held(observed, node) || node.is_cut_off() {
+        if lacks_volume || is_blocked || is_held(observed, node) || node.is_cut_off() {
             restart.held.push(slot.clone());
         } else {
             restart.starting.push(slot.clone());

@@ -167,10 +167,15 @@ pub fn guarded(
     let mut actions: Vec<_> =
         slots.iter().map(|slot| of_slot(GuardedAction::Stop, slot.to_string(), slot)).collect();
     let id = ResourceId::volume(work.volume.clone());
+    let users = desired.groups().filter(|group| group.spec.resources().contains(&id));
+    let groups: Vec<GroupId> = users.map(|group| group.group.clone()).collect();
+    if work.deletes_snapshot {
+        let subject = format!("a snapshot of volume `{}`", work.volume);
+        actions.push(Guarded { action: GuardedAction::Destroy, subject, groups: groups.clone() });
+    }
+
     // A guardrail must not keep lost data from coming back.
     if work.is_restore() && observed.resource(&id).is_some_and(|record| !record.is_gone()) {
-        let users = desired.groups().filter(|group| group.spec.resources().contains(&id));
-        let groups: Vec<GroupId> = users.map(|group| group.group.clone()).collect();
         for action in [GuardedAction::Replace, GuardedAction::Destroy] {
             let subject = format!("the content of volume `{}`", work.volume);
             actions.push(Guarded { action, subject, groups: groups.clone() });
@@ -210,7 +215,7 @@ pub fn adopt_old_state(observed: &mut ClusterState, stored: &ClusterShape) -> Op
         let declared = shape.volume(&volume).cloned();
         let spec = declared.unwrap_or_else(|| VolumeSpec::new(group.spec.provider.clone()));
         let action = VolumeAction::ScheduledBackup;
-        let work = VolumeWork { volume, spec, file: None, slot: None, stop: true, action };
+        let work = VolumeWork { stop: true, ..VolumeWork::new(volume, spec, action) };
         let mut task =
             new_task(observed, DataAction::Volume(Box::new(work)), stop.fence, stop.since);
         task.stage = TaskStage::Active;

@@ -30,6 +30,13 @@ pub struct VolumeWork {
     /// True if the nodes that are in the way are stopped meanwhile.
     pub stop: bool,
     pub action: VolumeAction,
+    /// The host that has the file of `action`, unless the driver's machine has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_host: Option<String>,
+    /// True if a [`VolumeAction::Snapshot`] is to be deleted. It is no action of its own, because
+    /// version 0.1.4 could then not read the run's record.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub deletes_snapshot: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,7 +72,7 @@ pub struct SlotDataSet {
     pub is_shared: bool,
 }
 
-/// An absolute path on the driver's machine. It need not be UTF-8.
+/// An absolute path on the driver's machine, or a path on a host. It need not be UTF-8.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilePath(pub Vec<u8>);
 
@@ -92,6 +99,20 @@ impl DataAction {
 }
 
 impl VolumeWork {
+    /// Work on the whole of an applied volume, whose nodes keep running.
+    pub const fn new(volume: ResourceName, spec: VolumeSpec, action: VolumeAction) -> Self {
+        Self {
+            volume,
+            spec,
+            file: None,
+            slot: None,
+            stop: false,
+            action,
+            file_host: None,
+            deletes_snapshot: false,
+        }
+    }
+
     pub const fn is_restore(&self) -> bool {
         matches!(self.action, VolumeAction::Restore { .. })
     }
@@ -115,6 +136,9 @@ impl VolumeAction {
 impl fmt::Display for DataAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Volume(work) if work.deletes_snapshot => {
+                write!(f, "deletion of a snapshot of {}", work.volume)
+            }
             Self::Volume(work) => write!(f, "{} of {}", work.action.verb(), work.volume),
             Self::DeleteSlotData(_) => f.write_str("deletion of slot data"),
         }

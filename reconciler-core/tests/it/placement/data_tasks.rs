@@ -34,8 +34,7 @@ const NEXT_FENCE: Fence = Fence::new(1_000);
 
 fn action(fleet: &Fleet, name: &str, action: VolumeAction) -> DataAction {
     let spec = fleet.shape.volume(&volume(name)).expect("a volume").clone();
-    let work =
-        VolumeWork { volume: volume(name), spec, file: None, slot: None, stop: true, action };
+    let work = VolumeWork { stop: true, ..VolumeWork::new(volume(name), spec, action) };
     DataAction::Volume(Box::new(work))
 }
 

@@ -53,8 +53,8 @@ fn a_volume_ties_its_group_to_its_host_and_can_be_restored_from_another_machine(
     back_up_and_restore(&world);
     until_logged(&world, &["logs", "db"], "2 /");
 
-    let left =
-        || rig.on_host(2, &format!("find {} -name row -o -name starts", rig.home(2).display()));
+    let data = "-name snapshots -prune -o -name row -print -o -name starts -print";
+    let left = || rig.on_host(2, &format!("find {} {data}", rig.home(2).display()));
     world.expect(0, &["down", "--yes"]);
     assert_eq!(left().lines().count(), 2);
     world.expect(0, &["down", "--volumes", "--yes"]);

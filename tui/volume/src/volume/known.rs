@@ -10,6 +10,7 @@ use executor_volume::{SavedCopy, Snapshots, Volume, VolumeError};
 use reconciler_core::{
     desired::ResourceSpec,
     id::{ResourceId, ResourceName},
+    leadership::is_older,
     resource::{ResourceRecord, ResourceState},
     tree::CollectTree as _,
 };
@@ -90,6 +91,13 @@ pub fn note_snapshots(context: &Context) {
     if context.remote.is_none() && snapshots(context).is_ok_and(|all| !all.is_empty()) {
         print::note(format!("snapshots are kept; `{}` shows them", context.command("volume list")));
     }
+}
+
+/// True if a running driver would ignore the host of an archive, or that a snapshot is to be deleted.
+pub(super) async fn has_old_driver(context: &Context) -> Result<bool, Failure> {
+    let Some(driver) = context.attached().await? else { return Ok(false) };
+    let run = driver.query(driver_protocol::query::Run).await?;
+    Ok(run.driver.as_ref().is_some_and(|driver| is_older(&driver.version, "0.1.5")))
 }
 
 /// Runs a call of a store on a blocking thread.

@@ -88,7 +88,8 @@ pub(super) async fn run(context: &Context) -> Outcome {
         let saved = snapshots.remove(&name).unwrap_or_default();
         let mut row = Row::new(name, Some(&known.volume.spec), saved);
         match inspect(context, &known).await {
-            Ok(report) => {
+            Ok((report, on_host)) => {
+                row.snapshots.extend(on_host);
                 let failure = known.record.as_ref().and_then(|record| record.failure.as_ref());
                 row.problem = failure.map(|failure| failure.message.to_string());
                 (row.status, row.report) = (status(&known, &report), Some(report));
@@ -116,9 +117,13 @@ pub(super) async fn run(context: &Context) -> Outcome {
     Ok(Exit::Done)
 }
 
-async fn inspect(context: &Context, known: &Known) -> Result<VolumeReport, Failure> {
+/// Returns the report, and the snapshots on the volume's host.
+async fn inspect(
+    context: &Context,
+    known: &Known,
+) -> Result<(VolumeReport, Vec<SavedCopy>), Failure> {
     let reader = known::reader(context, known.volume.clone())?;
-    blocking(move || reader.report()).await
+    blocking(move || Ok((reader.report()?, reader.snapshots_on_host()?))).await
 }
 
 /// The status of the record, corrected by what was just seen: no driver may be watching.

@@ -10,12 +10,8 @@ use driver_controller::StartMode;
 use driver_data::{not_kept, path_of};
 use driver_planner::plan::guardrails;
 use driver_protocol::{Edit, Refusal, RefusalCode};
-use executor_volume::{Manifest, NotKept, SavedCopy};
-use reconciler_core::{
-    id::LogicalNodeId,
-    resource::ResourceState,
-    run_record::{DataAction, VolumeAction},
-};
+use executor_volume::{Contents, Manifest, NotKept, SavedCopy, VolumeError};
+use reconciler_core::{id::LogicalNodeId, resource::ResourceState, run_record::DataAction};
 use serde::Serialize;
 use tui_session::{
     args::flags::ConfirmFlags,
@@ -33,7 +29,7 @@ use super::{
     known::{self, blocking},
     request::{self, Succeeded},
     restore_plan::RestorePlan,
-    save::{describe, note_losses},
+    save::{describe, note_losses, size},
     source::{self, Source},
     target::{Target, TargetArgs},
 };
@@ -60,9 +56,13 @@ pub struct RestoreArgs {
 impl RestoreArgs {
     /// The command without its confirmation, for hints.
     fn words(&self) -> String {
+        self.words_for(self.source.as_deref())
+    }
+
+    fn words_for(&self, source: Option<&Path>) -> String {
         let quote = |text: &str| quoted(Path::new(text));
         let mut words = vec![format!("volume restore {}", self.of.volume)];
-        words.push(match &self.source {
+        words.push(match source {
             Some(path) => quote(&remote_command::shown(&path.to_string_lossy())),
             None => "--latest".to_owned(),
         });
@@ -101,15 +101,18 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
 
     // No node should stop, and nobody be asked, for an archive that cannot be restored.
     let source = Source::find(context, &target, args.source.clone()).await?;
-    let Target { reader, slot, .. } = target.clone();
-    let path = source.readable();
-    let manifest = blocking(move || reader.verify(slot.as_ref(), &path)).await?;
+    let contents = match source.verify(&target).await? {
+        Ok(contents) => contents,
+        Err(why) => return Err(Box::pin(bad_archive(context, &target, &args, &source, &why)).await),
+    };
+    let manifest = contents.manifest.clone();
+    check_room(&target, contents).await?;
     if !manifest.per_slot {
         check_slot(context, &target)?;
     }
 
-    let restoring = source.action(&manifest.sha256, check_release(context, &target, &manifest)?);
-    let action = target.action(context, restoring.clone());
+    let release = check_release(context, &target, &manifest)?;
+    let action = source.action(context, &target, &manifest.sha256, release);
     let asks =
         !args.of.yes && args.how.confirm.is_none() && remote_command::terminals() == (true, true);
     let demand = demand(context, &target, &action, asks || args.how.dry_run)?;
@@ -132,7 +135,7 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     }
 
     let (restored, mut exit) =
-        Box::pin(restore(context, &target, source, manifest, restoring)).await?;
+        Box::pin(restore(context, &target, source, manifest, action)).await?;
     if let Some(request) = &relocation {
         exit = elsewhere::switch(context, &target, request).await?;
     } else if let Ok(Some(driver)) = context.attached().await {
@@ -159,13 +162,46 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
             || "its earlier content".to_owned(),
             |request| format!("the old copy that host {} had", request.to),
         );
+        let bytes = size(previous.manifest.as_ref().map_or(0, |manifest| manifest.bytes));
+        let delete = context.command(&format!("volume snapshot {name} {} --delete", previous.name));
         print::line(format!("{what} is in snapshot `{}`", previous.name));
+        print::line(format!("that takes {bytes} until you run `{delete}`"));
     }
     let record = known::volumes(context)?.remove(name).and_then(|known| known.record);
     if !context.is_driven()? && record.is_none_or(|record| record.state == ResourceState::Lost) {
         print::note(format!("next: {}", context.command("up -d")));
     }
     Ok(exit)
+}
+
+/// Names an archive that cannot be used, and the newest backup that can.
+async fn bad_archive(
+    context: &Context,
+    target: &Target,
+    args: &RestoreArgs,
+    source: &Source,
+    why: &str,
+) -> Failure {
+    let mut failure =
+        Failure::new(Exit::Invalid, format!("cannot restore {}: {why}", source.name()));
+    let Some(good) = source.newest_good(context, target).await else {
+        return failure
+            .hint("name another backup, or a snapshot that `levelhead volume list` shows");
+    };
+
+    failure.details.push(format!("The newest good backup is {}.", good.name()));
+    failure.hint(context.command(&args.words_for(Some(&good.shown))))
+}
+
+async fn check_room(target: &Target, contents: Contents) -> Result<(), Failure> {
+    let Target { reader, slot, .. } = target.clone();
+    match blocking(move || Ok(reader.check_room(slot.as_ref(), &contents))).await? {
+        Err(VolumeError::NoSpace(why)) => Err(Failure::new(Exit::Unavailable, why).hint(format!(
+            "free some space; `levelhead volume list` shows the snapshots, and `levelhead volume snapshot {} NAME --delete` deletes one",
+            target.name
+        ))),
+        checked => checked.map_err(crate::data_task::failure_of),
+    }
 }
 
 /// Prints the plan, and the command that applies it. `typed` is the word for a guardrail.
@@ -208,15 +244,14 @@ async fn restore(
     target: &Target,
     source: Source,
     manifest: Manifest,
-    restoring: VolumeAction,
+    action: DataAction,
 ) -> Result<(Restored, Exit), Failure> {
-    let action = target.action(context, restoring.clone());
     let mut from = SavedCopy::read(source.shown.clone());
     from.manifest = Some(manifest);
     let staged = blocking(move || source.stage()).await?;
-    let result = request::run(context, target, action).await;
+    let result = request::run(context, target, action.clone()).await;
     if let Some(staged) = staged {
-        source::discard(context, &staged, &restoring);
+        source::discard(context, &staged, &action);
     }
     let Succeeded { report, exit } = result?;
     if report.was_resumed {
@@ -226,6 +261,13 @@ async fn restore(
     }
     let mut previous = report.previous.map(|path| SavedCopy::read(path_of(&path)));
     if let Some(previous) = &mut previous {
+        // The restore has succeeded, so a host that no longer answers only costs this description.
+        if previous.manifest.is_none()
+            && let Ok(all) = target.snapshots(context).await
+            && let Some(listed) = all.into_iter().find(|saved| saved.path == previous.path)
+        {
+            *previous = listed;
+        }
         previous.not_kept = not_kept(&report.not_saved);
     }
     Ok((

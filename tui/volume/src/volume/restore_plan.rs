@@ -103,7 +103,7 @@ impl RestorePlan {
             let bytes = self.present_size.map(|bytes| format!(" ({})", size(bytes)));
             let bytes = bytes.unwrap_or_default();
             lines.push(format!(
-                "  save the present content{bytes} as a snapshot `before-restore-N`"
+                "  keep the present content{bytes} as a snapshot `before-restore-N`"
             ));
             lines.push(format!("  replace the content of {location}"));
         } else {

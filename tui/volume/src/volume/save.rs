@@ -4,8 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use driver_data::{file_path, not_kept};
-use executor_volume::{Manifest, NotKept, SavedCopy};
-use reconciler_core::{desired::VolumeAccess, run_record::VolumeAction};
+use executor_volume::{ArchivePlace, Manifest, NotKept, SavedCopy};
+use reconciler_core::{
+    desired::VolumeAccess,
+    run_record::{DataAction, VolumeAction, VolumeWork},
+};
 use tui_session::{
     absolute_path::absolute,
     context::Context,
@@ -17,7 +20,9 @@ use tui_session::{
 };
 
 use super::{
+    known,
     request::{self, Succeeded},
+    source,
     target::{Target, TargetArgs},
 };
 use crate::data_task::failure_of;
@@ -28,6 +33,9 @@ pub struct SnapshotArgs {
     pub(super) of: TargetArgs,
     /// The name of the snapshot, by default `snapshot-N`.
     name: Option<String>,
+    /// Delete the snapshot with that name or path, in place of making one.
+    #[arg(long, requires = "name", conflicts_with_all = ["stop", "slot", "cancel"])]
+    delete: bool,
 }
 
 #[derive(Debug, Args)]
@@ -45,9 +53,63 @@ pub(super) async fn snapshot(context: &Context, args: SnapshotArgs) -> Outcome {
         return request::cancel(context, &args.of.volume, "snapshot").await;
     }
     let target = open(context, &args.of).await?;
+    if args.delete {
+        return Box::pin(delete(context, &target, &args.name.unwrap_or_default())).await;
+    }
+
     let path = target.reader.new_snapshot(args.name.as_deref()).map_err(failure_of)?;
     let path = absolute(&path)?;
     save(context, &target, VolumeAction::Snapshot(file_path(&path)), path).await
+}
+
+async fn delete(context: &Context, target: &Target, name: &str) -> Outcome {
+    let volume = &target.name;
+    let mut snapshots = target.snapshots(context).await?;
+    snapshots.retain(|saved| saved.name == name || saved.path.as_os_str() == name);
+    let saved = match snapshots.as_slice() {
+        [saved] => saved,
+        [] => {
+            let text = format!("volume `{volume}` has no snapshot `{name}`");
+            return Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"));
+        }
+        several => {
+            let text = format!("volume `{volume}` has {} snapshots `{name}`", several.len());
+            let hint = "name one by the path that `levelhead volume list` shows";
+            return Err(Failure::new(Exit::Invalid, text).hint(hint));
+        }
+    };
+    if known::has_old_driver(context).await? {
+        let failure = Failure::new(Exit::Refused, "the driver is too old to delete a snapshot");
+        return Err(failure.hint("restart the driver with this version"));
+    }
+
+    let ArchivePlace { host, path } = target.place(context, &saved.path);
+    let path = if host.is_some() { path } else { absolute(&path)? };
+    let work = target.work(context, VolumeAction::Snapshot(file_path(&path)));
+    let work = VolumeWork { file_host: host, deletes_snapshot: true, ..work };
+    let Succeeded { exit, .. } =
+        request::run(context, target, DataAction::Volume(Box::new(work))).await?;
+
+    if context.global.json {
+        print::json(&serde_json::json!({ "deleted": saved }))?;
+    } else {
+        print::line(format!("deleted snapshot `{}` of volume `{volume}`", saved.name));
+    }
+    Ok(exit)
+}
+
+/// An earlier snapshot or scheduled backup with files, for a copy that has none.
+async fn earlier_with_files(context: &Context, target: &Target) -> Option<String> {
+    // The copy has been made, whether or not the others can be listed.
+    if let Ok(Some(listed)) = source::scheduled(context, target).await
+        && let Some(path) = listed.with_files.into_iter().next()
+    {
+        return Some(path);
+    }
+
+    let snapshots = target.snapshots(context).await.ok()?;
+    let has_files = |saved: &&SavedCopy| saved.manifest.as_ref().is_some_and(|own| own.files > 0);
+    snapshots.iter().rfind(has_files).map(|saved| format!("snapshot `{}`", saved.name))
 }
 
 pub(super) async fn backup(context: &Context, args: BackupArgs) -> Outcome {
@@ -124,15 +186,20 @@ async fn save(context: &Context, target: &Target, action: VolumeAction, path: Pa
     saved.not_kept = not_kept(&report.not_kept);
     let volume = &target.name;
     let summary = describe(saved.manifest.as_ref());
+    let is_empty = saved.manifest.as_ref().is_some_and(|manifest| manifest.files == 0);
+    let earlier = if is_empty { earlier_with_files(context, target).await } else { None };
+    let verb = if earlier.is_some() { "wrote" } else { "verified" };
     if context.global.json {
         print::json(&saved)?;
     } else if is_snapshot {
-        print::line(format!("verified snapshot `{}` of volume `{volume}`: {summary}", saved.name));
+        print::line(format!("{verb} snapshot `{}` of volume `{volume}`: {summary}", saved.name));
     } else {
-        print::line(format!(
-            "verified backup {} of volume `{volume}`: {summary}",
-            saved.path.display()
-        ));
+        let path = saved.path.display();
+        print::line(format!("{verb} backup {path} of volume `{volume}`: {summary}"));
+    }
+
+    if let Some(earlier) = earlier {
+        print::note(format!("warning: the volume has no files, but {earlier} has"));
     }
     note_losses(if is_snapshot { "the snapshot" } else { "the backup" }, &saved.not_kept);
     if saved.manifest.is_some_and(|manifest| !manifest.writers_stopped) {

@@ -1,7 +1,10 @@
 //! The volume that a snapshot, backup or restore works on.
 
+use std::path::Path;
+
 use clap::Args;
 use driver_data::VolumeReader;
+use executor_volume::{ArchivePlace, SavedCopy};
 use reconciler_core::{
     id::{LogicalNodeId, ResourceName},
     run_record::{DataAction, VolumeAction, VolumeWork},
@@ -101,14 +104,40 @@ impl Target {
         })
     }
 
-    pub(super) fn action(&self, context: &Context, action: VolumeAction) -> DataAction {
-        DataAction::Volume(Box::new(VolumeWork {
-            volume: self.name.clone(),
-            spec: self.reader.volume.spec.clone(),
+    pub(super) fn work(&self, context: &Context, action: VolumeAction) -> VolumeWork {
+        VolumeWork {
             file: if self.is_applied { None } else { Some(Box::new(context.loaded.shape.clone())) },
             slot: self.slot.clone(),
             stop: self.stop,
-            action,
-        }))
+            ..VolumeWork::new(self.name.clone(), self.reader.volume.spec.clone(), action)
+        }
+    }
+
+    pub(super) fn action(&self, context: &Context, action: VolumeAction) -> DataAction {
+        DataAction::Volume(Box::new(self.work(context, action)))
+    }
+
+    /// The snapshots on this machine, and those on the volume's host.
+    pub(super) async fn snapshots(&self, context: &Context) -> Result<Vec<SavedCopy>, Failure> {
+        let mut all = known::snapshots(context)?.remove(&self.name).unwrap_or_default();
+        let reader = self.reader.clone();
+        all.extend(known::blocking(move || reader.snapshots_on_host()).await?);
+        Ok(all)
+    }
+
+    /// Reads `named` as `HOST:PATH`, unless a local file has that name.
+    pub(super) fn place(&self, context: &Context, named: &Path) -> ArchivePlace {
+        let pool = context.loaded.shape.placement().pools.get(&self.reader.volume.spec.provider);
+        let hosts = pool.into_iter().flat_map(|pool| pool.sites.keys());
+
+        // The name of a host may have colons, so each one is tried as a prefix.
+        for host in hosts.filter(|_| !named.exists()) {
+            if let Some(path) = named.to_str().and_then(|text| text.strip_prefix(host))
+                && let Some(path) = path.strip_prefix(':')
+            {
+                return ArchivePlace { host: Some(host.clone()), path: path.into() };
+            }
+        }
+        ArchivePlace { host: None, path: named.to_owned() }
     }
 }

@@ -80,10 +80,7 @@ fn a_full_disk_or_a_kill_leaves_nothing_half_done() {
     assert!(run(&world, 69, "volume backup spare disk/large.tar").err.contains("No space"));
     run(&world, 0, "volume backup spare large.tar");
     let failed = run(&world, 69, "volume restore data large.tar").err;
-    assert!(
-        failed.contains("as it was before") && failed.contains("before-restore-1.tar"),
-        "{failed}"
-    );
+    assert!(failed.contains("of free space on the volume's disk"), "{failed}");
     assert_eq!(tree(&disk), content);
 
     fs::remove_file(spare.join("large")).unwrap();

@@ -36,7 +36,10 @@ fn latest_does_not_choose_a_backup_from_after_the_loss() {
     fs::write(&row, "kept").unwrap();
     run(&world, 0, "volume backup data");
     fs::remove_file(&row).unwrap();
-    run(&world, 0, "volume backup data");
+    assert!(run(&world, 69, "volume backup data").err.contains("has no files, but"));
+    assert!(run(&world, 0, "status").out.contains("has no files, but"));
+    let manual = run(&world, 0, "volume backup data empty.tar");
+    assert!(!manual.out.contains("verified") && manual.err.contains("no files"), "{manual:?}");
 
     let refusal = run(&world, 65, "volume restore data --latest --stop").err;
     let (_, earlier) = refusal.trim().rsplit_once("the last with files is ").unwrap();

@@ -89,7 +89,8 @@ fn a_stop_that_cannot_be_journaled_reports_only_the_full_disk() {
     let Some(mount) = Mount::new(&state, "8m") else {
         return crate::skip::because("needs permission to mount a tmpfs");
     };
-    let world = World::at(dir, state, &format!("[volume.data]\nmin_free = '1M'\n{}", idlers(1)));
+    // Otherwise the check of the room would refuse first.
+    let world = World::at(dir, state, &format!("[volume.data]\nmin_free = '0'\n{}", idlers(1)));
     run(&world, 0, "up --yes");
     run(&world, 0, "volume snapshot data good");
     let pids = world.pids();

@@ -14,18 +14,8 @@ use std::{
 };
 
 use executor_os::{
-    files::{exchange, release_cache, sync_file_system},
+    files::{release_cache, sync_file_system},
     sys::make_fifo,
-};
-use executor_volume::{
-    FileProperty,
-    archive::{
-        item::{Attributes, Item, Kind, Sink, Source, is_copied},
-        sparse::{EXTENTS_MAX, Extents},
-    },
-    create_private_dir,
-    error::{cannot, if_found},
-    losses::Losses,
 };
 use rustix::{
     fs::{
@@ -33,6 +23,16 @@ use rustix::{
         lremovexattr, lsetxattr, seek, utimensat,
     },
     io::Errno,
+};
+
+use crate::{
+    FileProperty,
+    archive::{
+        item::{Attributes, Item, Kind, Sink, Source, is_copied},
+        sparse::{EXTENTS_MAX, Extents},
+    },
+    error::{cannot, if_found},
+    losses::Losses,
 };
 
 /// Linux limits an attribute's value, and the names of a file's attributes, to this size.
@@ -208,24 +208,6 @@ pub fn is_mount_point(dir: &Path) -> io::Result<bool> {
     Ok(fs::metadata(dir.join(".."))?.dev() != fs::metadata(dir)?.dev())
 }
 
-/// Replaces `dir` in one atomic step by a new directory with `content`. Returns false, having changed
-/// nothing, if that is not possible there.
-pub fn swap(dir: &Path, content: Source<'_>) -> io::Result<bool> {
-    let dir = fs::canonicalize(dir)?;
-    let (new, Some(parent)) = (staging(&dir), dir.parent()) else { return Ok(false) };
-    if is_mount_point(&dir)? || remove_tree(&new).and_then(|()| create_private_dir(&new)).is_err() {
-        return Ok(false);
-    }
-    let swapped = unpack(&new, content).map(|()| exchange(&new, &dir).unwrap_or(false));
-    // The result stands either way, and the next restore removes what is left.
-    if let Err(error) =
-        File::open(parent).and_then(|it| it.sync_all()).and_then(|()| remove_tree(&new))
-    {
-        tracing::warn!(path = %new.display(), %error, "cannot remove a directory");
-    }
-    swapped
-}
-
 /// Deletes the entries of `dir`, and writes `content` into it.
 pub fn overwrite(dir: &Path, content: Source<'_>) -> io::Result<()> {
     let dir = fs::canonicalize(dir)?;
@@ -258,7 +240,7 @@ fn make_writable(path: &Path) -> io::Result<()> {
 }
 
 /// Writes `content`, whose paths have been checked, into the empty directory `root`, and syncs it.
-fn unpack(root: &Path, content: Source<'_>) -> io::Result<()> {
+pub(crate) fn unpack(root: &Path, content: Source<'_>) -> io::Result<()> {
     let mut directories = Vec::new();
     let handle = File::open(root).map_err(cannot("open", root))?;
     // Otherwise the new files would inherit its default ACL. Some attributes cannot be removed.
