@@ -3,6 +3,7 @@
 //! - `conditions`, `supports` and `standby_count` check their disks, ports, tunnels and standbys.
 //! - `standing_orders`, `journal_copies` and `code` prepare for the loss of the driver's server.
 //! - `expulsions`, `revocations`, `replaced` and `retirement` deal with machines that the run has given up.
+//! - `renamed` keeps it from giving up one that only has a new name.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
 //! `driver-event-loop`, `driver-gateway`, `driver-mailbox`, `driver-planner`, `driver-relocation`,
@@ -15,6 +16,7 @@ pub mod conditions;
 pub mod expulsions;
 pub mod feature;
 pub mod journal_copies;
+pub mod renamed;
 pub mod replaced;
 pub mod retirement;
 pub mod revocations;

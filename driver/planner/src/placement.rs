@@ -9,7 +9,7 @@ use reconciler_core::{
     placement::{Forecast, Unplaced, remember_data},
 };
 
-use super::state::StateRef;
+use super::{hosts::declared, state::StateRef};
 
 /// The number of locations that one note of a plan names.
 const NAMED: usize = 8;
@@ -37,9 +37,15 @@ impl StateRef<'_> {
             } else if let Some(host) = one.spec.site()
                 && one.spec.location().is_some_and(|at| !new.declares(&at))
             {
-                let hint = format!(
+                let mut hint = format!(
                     "keep the host in the file until `levelhead host drain {host}` has moved its nodes; if it is gone for good, run `levelhead host forget {host}`"
                 );
+                let is_new = |name: &str| declared(self.shape).all(|(_, known)| known != name);
+                if declared(&target).any(|(_, name)| is_new(name)) {
+                    hint = format!(
+                        "if only the server's address has changed, keep `name = \"{host}\"` and change its `address`; otherwise {hint}"
+                    );
+                }
                 (
                     format!(
                         "{slot} runs on host `{host}`, which provider `{provider}` no longer lists"

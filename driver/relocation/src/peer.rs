@@ -55,6 +55,14 @@ impl Peer {
         Ok(if is_unchecked { Presence::LockedOut } else { Presence::Stopped })
     }
 
+    /// True if this machine has the directory that the run has made on the host `name` of `provider`.
+    pub async fn was_called(&self, provider: &str, name: &str) -> io::Result<bool> {
+        let script = "cd; if test -e \"${1#\"~/\"}/runs/$2/$3/identity\"; then echo; echo levelhead-known; fi";
+        let leaf = executor_remote::leaf(provider, name);
+        let output = self.link.script(script, &[&self.root, &self.run, &leaf]).await?;
+        Ok(output.lines().any(|line| line == "levelhead-known"))
+    }
+
     /// This also works with the key of a replaced driver, which can do nothing else.
     pub async fn ask(&self) -> io::Result<Expulsions> {
         let output = self.link.script(ASK, &[&self.root, &self.run]).await?;

@@ -14,6 +14,7 @@ mod login;
 mod provider;
 mod releases;
 mod rented;
+mod restores;
 mod site;
 mod storage;
 pub(crate) mod support;

@@ -3,12 +3,14 @@
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
+use driver_controller::StartMode;
 use driver_protocol::{Edit, HostAction};
 use tui_change::change::entry;
 use tui_project::host_setup::{self, HostSetup};
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
-    output::exit::{Exit, Outcome},
+    context::Context,
+    output::exit::{Exit, Failure, Outcome},
     target::Target,
 };
 use tui_text::command_hint::quoted;
@@ -78,8 +80,12 @@ impl HostVerb {
         let words: Vec<_> = names.iter().map(|name| quoted(name.as_ref())).collect();
         let flag = if abandon_data { " --abandon-data" } else { "" };
         let words = format!("host {verb} {}{flag}", words.join(" "));
-        let edit = Edit::Hosts { action, hosts: names, abandon_data };
         let context = target.open()?;
+        if action == HostAction::Forget && !abandon_data {
+            Box::pin(refuse_renamed(&context, &names)).await?;
+        }
+
+        let edit = Edit::Hosts { action, hosts: names, abandon_data };
         let deadline = Instant::now() + CHECK_MAX;
         loop {
             let outcome =
@@ -92,4 +98,19 @@ impl HostVerb {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
+}
+
+/// Forgetting a server that is still there would give up its live volumes for their last backups.
+async fn refuse_renamed(context: &Context, names: &[String]) -> Result<(), Failure> {
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    for old in names {
+        if let Some(new) = driver_hosts::renamed::new_name(&options, old).await {
+            let text = format!("host {old} is not lost: the file lists that server as {new}");
+            let hint = format!(
+                "call it `{old}` again everywhere in the file, change only its `address`, and run `levelhead up -d`"
+            );
+            return Err(Failure::new(Exit::Refused, text).hint(hint));
+        }
+    }
+    Ok(())
 }
