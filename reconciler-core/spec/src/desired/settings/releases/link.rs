@@ -84,9 +84,17 @@ impl Releases {
 
     /// The earlier release that runs in all groups after `rollback`, if there is one.
     fn restored_by(&self, rollback: &Release, link: &Link<'_>) -> Option<u64> {
+        let whole = link.base.and(link.target).and_then(|number| self.shape(number));
+
         let mut present = BTreeMap::new();
         for group in link.live.groups().filter(|group| follows_rollbacks(link.live, group)) {
             let name = &group.group;
+
+            // A group that the rollback removes stays only until the others have succeeded.
+            if whole.is_some_and(|kept| kept.shape.group(name).is_none()) {
+                continue;
+            }
+
             let step = rollback.groups.get(name).or_else(|| self.step_at(name, u64::MAX));
             present.extend(step.map(|step| (name, step)));
         }
