@@ -42,6 +42,7 @@ pub fn course_of_rollback(
     let rollback = match to {
         Some(number) => {
             require_migrated(observed, live, number)?;
+            let number = before_failed_variables(observed, live, groups, number);
             to_number(live, groups, number, wants_everything)?
         }
         None if groups.is_empty() => to_previous(observed, live, wants_everything)?,
@@ -98,6 +99,35 @@ fn require_migrated(
         Some(job) => Err(NoRollback::Unmigrated(number, job.clone())),
         None => Ok(()),
     }
+}
+
+/// The release with the code of `number`, but without a change of `env` that has been undone.
+///
+/// A rollback that changes code keeps the run's variables. One that changes none can only mean them.
+fn before_failed_variables(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    groups: &[GroupId],
+    number: u64,
+) -> u64 {
+    let releases = &live.origin().releases;
+    let names = live.groups().map(|group| &group.group);
+    let mut names = names.filter(|name| groups.is_empty() || groups.contains(name));
+    if names.all(|name| releases.code_of(name) == releases.code_at(name, number)) {
+        return number;
+    }
+
+    let (until, _) = releases.split_after(number);
+    let is_undone = |release: &Release| {
+        release.refresh == Some(Refresh::Variables)
+            && matches!(observed.result_of(release), Some(Outcome::Failed | Outcome::RolledBack))
+    };
+    if !releases.get(number).is_some_and(is_undone) {
+        return number;
+    }
+
+    let earlier = until.iter().rfind(|release| !is_undone(release)).map(|release| release.number);
+    earlier.filter(|earlier| releases.shape(*earlier).is_some()).unwrap_or(number)
 }
 
 fn to_number(
