@@ -50,7 +50,11 @@ pub(super) fn add_emptied_secrets(plan: &mut Plan, base: &ClusterShape, target: 
 }
 
 /// Names the paths that will no longer lead to the volume with their files.
-pub(super) fn add_changed_links(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
+pub(super) fn add_changed_links(
+    plan: &mut Plan,
+    [base, target]: [&ClusterShape; 2],
+    is_rollback: bool,
+) {
     for group in target.groups().filter(|group| group.count > 0) {
         let Some(before) =
             base.group(&group.group).filter(|before| before.revision != group.revision)
@@ -59,7 +63,12 @@ pub(super) fn add_changed_links(plan: &mut Plan, base: &ClusterShape, target: &C
         };
         let after = links(&group.spec);
         for (path, volume) in links(&before.spec) {
-            if after.get(&path) != Some(&volume) {
+            if is_rollback && !after.contains_key(&path) {
+                let note = format!(
+                    "That release does not declare the volume `{volume}`. {path} still leads to it on each machine that has kept the release's directory."
+                );
+                add_note(plan, &group.group, note);
+            } else if after.get(&path) != Some(&volume) {
                 let note = format!(
                     "Warning: {path} will no longer lead to the volume `{volume}`, where its files stay."
                 );
