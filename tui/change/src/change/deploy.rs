@@ -168,11 +168,19 @@ impl Deploy {
     }
 
     /// Lists the files that new groups have written outside their volumes. Later deploys have them in their plans.
-    pub(super) async fn show_written_files(&self, link: &DriverClient) {
-        if self.untried.is_empty() {
+    pub(super) async fn show_written_files(&self, link: &DriverClient, shape: &ClusterShape) {
+        // The command that made the first release may have failed, or been interrupted.
+        let repeats_first = self.earlier == 1 && self.number.is_none() && is_site(shape);
+        let groups = if repeats_first {
+            shape.groups().map(|group| group.group.to_string()).collect()
+        } else {
+            self.untried.clone()
+        };
+        if groups.is_empty() {
             return;
         }
-        match link.query(query::WrittenFiles { groups: self.untried.join(",") }).await {
+
+        match link.query(query::WrittenFiles { groups: groups.join(",") }).await {
             Ok(lines) => lines.iter().for_each(print::note),
             Err(error) => tracing::debug!(%error, "cannot list the files that nodes wrote"),
         }
@@ -230,9 +238,13 @@ impl Deploy {
     }
 }
 
-async fn untried(link: &DriverClient, shape: &ClusterShape) -> Vec<String> {
+fn is_site(shape: &ClusterShape) -> bool {
     let settings = shape.run_settings();
-    if settings.ingress.is_none() && !settings.keep_databases {
+    settings.ingress.is_some() || settings.keep_databases
+}
+
+async fn untried(link: &DriverClient, shape: &ClusterShape) -> Vec<String> {
+    if !is_site(shape) {
         return Vec::new();
     }
     let Ok(view) = link.run_view(None).await else { return Vec::new() };

@@ -161,7 +161,7 @@ async fn conclude(
             let served = domain_checks::after(&session.link, edit, shape).await;
             // Many programs make their database for the first visitor, so this comes second.
             if let Some(deploy) = deploy {
-                deploy.show_written_files(&session.link).await;
+                deploy.show_written_files(&session.link, shape).await;
             }
             served
         };

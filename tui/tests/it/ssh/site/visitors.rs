@@ -379,6 +379,22 @@ fn a_first_deploy_is_judged_by_its_front_page_and_lists_written_files() {
 }
 
 #[test]
+fn a_repeated_first_deploy_lists_written_files_too() {
+    let Some(rig) = Rig::start(0) else { return };
+    let site = "[group.web]\nboot.source = 'app'\nboot.command = 'python3 site.py {port}'\n\
+        boot.env.STATUS = 200\npolicy.probes.readiness = { http = '/', interval = '500ms', failures = 30 }\n\
+        [service.web]\ndomains = ['a.test']\ntls = false\n";
+    let world = world(&rig, site);
+    fs::create_dir(world.dir().join("app")).unwrap();
+    fs::write(world.dir().join("app/site.py"), NEW_SITE).unwrap();
+
+    for _ in 0..2 {
+        let up = world.expect(0, &["up", "--yes"]).err;
+        assert!(up.contains("\"site-db:site.db\""), "{up}");
+    }
+}
+
+#[test]
 fn release_without_a_front_page_fails_with_no_visitor() {
     let Some(rig) = Rig::start(0) else { return };
     let world = world(&rig, &shop(1, "", ""));
