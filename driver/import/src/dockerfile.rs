@@ -13,7 +13,6 @@ use crate::{
     document::{self, Table, Value},
     names,
     site::Target,
-    watch,
 };
 
 const PORT_DEFAULT: u16 = 8080;
@@ -25,7 +24,8 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
     let env_file = Value::list([Value::optional_file(".env")]);
 
     let group = Table::new("group", "web")
-        .with("watch", watch::of_image(directory))
+        // The container cannot write to the folder, so any change there is an edit.
+        .with("watch", Value::list(["."]))
         .with("shape.build", ".")
         .with("boot.ports", Value::with("http", port))
         .with("boot.env_file", env_file.clone())

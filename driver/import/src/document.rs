@@ -71,24 +71,16 @@ impl Value {
 
     /// Adds an entry to an inline table.
     pub(super) fn and(self, key: &str, value: impl Into<Self>) -> Self {
-        match (self, value.into()) {
-            (table, Self::Absent) => table,
-            (Self::Table(mut entries), value) => {
-                entries.push((key.to_owned(), value));
-                Self::Table(entries)
-            }
-            (_, value) => Self::Table(vec![(key.to_owned(), value)]),
-        }
+        let mut entries = if let Self::Table(entries) = self { entries } else { Vec::new() };
+        entries.push((key.to_owned(), value.into()));
+        entries.pop_if(|(_, value)| *value == Self::Absent);
+        if entries.is_empty() { Self::Absent } else { Self::Table(entries) }
     }
 
     /// The short form of an inline table: the value of its first entry, if it has no other.
     pub(super) fn or_only_entry(self) -> Self {
-        if let Self::Table(entries) = &self
-            && let [(_, only)] = entries.as_slice()
-        {
-            return only.clone();
-        }
-        self
+        let Self::Table(entries) = &self else { return self };
+        if let [(_, only)] = entries.as_slice() { only.clone() } else { self }
     }
 
     /// An item of `env_file` that may be missing.
@@ -108,19 +100,15 @@ impl Value {
     }
 
     fn inline(&self) -> String {
+        let entry = |(name, value): &(String, Self)| format!("{} = {}", key(name), value.inline());
+        let joined = |parts: Vec<String>| parts.join(", ");
         match self {
             Self::Absent => String::new(),
             Self::Text(text) => quoted(text),
             Self::Number(number) => number.to_string(),
             Self::Flag(flag) => flag.to_string(),
-            Self::List(items) => {
-                format!("[{}]", items.iter().map(Self::inline).collect::<Vec<_>>().join(", "))
-            }
-            Self::Table(entries) => {
-                let entry =
-                    |(name, value): &(String, Self)| format!("{} = {}", key(name), value.inline());
-                format!("{{ {} }}", entries.iter().map(entry).collect::<Vec<_>>().join(", "))
-            }
+            Self::List(items) => format!("[{}]", joined(items.iter().map(Self::inline).collect())),
+            Self::Table(all) => format!("{{ {} }}", joined(all.iter().map(entry).collect())),
         }
     }
 
@@ -174,20 +162,16 @@ impl Table {
         self
     }
 
+    /// Sets `boot.env` with one line for each entry. An inline table could not be added to by a line.
+    pub(super) fn set_env(&mut self, entries: impl IntoIterator<Item = (String, Value)>) {
+        for (name, value) in entries {
+            self.set(&format!("boot.env.{}", key(&name)), value);
+        }
+    }
+
     /// Adds lines that are TOML already.
     pub(super) fn add_lines(&mut self, text: &str) {
         self.lines.push(text.trim_end().to_owned());
-    }
-
-    /// Sets a table with one line for each entry. An inline table could not be added to by a line.
-    pub(super) fn set_each(
-        &mut self,
-        path: &str,
-        entries: impl IntoIterator<Item = (String, Value)>,
-    ) {
-        for (name, value) in entries {
-            self.set(&format!("{path}.{}", key(&name)), value);
-        }
     }
 }
 
@@ -199,38 +183,25 @@ pub(super) fn render(tables: impl IntoIterator<Item = Table>) -> String {
 }
 
 fn key(name: &str) -> String {
-    let is_bare = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
-    if !name.is_empty() && name.chars().all(is_bare) {
-        return name.to_owned();
-    }
-    format!("\"{}\"", escaped(name, false))
+    escaped(name).unwrap_or_else(|| toml_edit::Key::new(name).to_string())
 }
 
 fn quoted(text: &str) -> String {
-    let is_visible = text.chars().all(|c| matches!(c, ' ' | '\n') || shows(c));
-    let is_script = text.trim_end().contains('\n');
-    if is_script && is_visible && !text.contains("'''") && !text.ends_with('\'') {
-        format!("'''\n{text}'''")
-    } else if is_visible && text.contains(['"', '\\']) && !text.contains(['\'', '\n']) {
-        format!("'{text}'")
-    } else if is_script {
-        format!("\"\"\"\n{}\"\"\"", escaped(text, true))
-    } else {
-        format!("\"{}\"", escaped(text, false))
-    }
+    let is_script = text.trim_end().contains('\n') && escaped(&text.replace('\n', "")).is_none();
+    let escaped = if is_script { None } else { escaped(text) };
+    escaped.unwrap_or_else(|| toml_edit::Value::from(text).to_string())
 }
 
-/// Escapes for a basic string. Invisible characters are escaped too, so that the file is safe to
-/// show on a terminal.
-fn escaped(text: &str, keep_lines: bool) -> String {
+/// A basic string, if `text` has invisible characters. Escaping them makes the file safe to show on a terminal.
+fn escaped(text: &str) -> Option<String> {
+    let is_visible = |c| c == ' ' || shows(c);
     let escape = |c: char| match c {
-        '\n' if keep_lines => c.to_string(),
         '"' | '\\' | '\n' | '\t' | '\r' => c.escape_default().to_string(),
-        c if c == ' ' || shows(c) => c.to_string(),
-        '\0'..='\u{ffff}' => format!("\\u{:04X}", u32::from(c)),
+        c if is_visible(c) => c.to_string(),
         c => format!("\\U{:08X}", u32::from(c)),
     };
-    text.chars().map(escape).collect()
+    let inner: String = text.chars().map(escape).collect();
+    (!text.chars().all(is_visible)).then(|| format!("\"{inner}\""))
 }
 
 #[cfg(test)]

@@ -14,9 +14,9 @@ use driver_project::{
 
 use crate::{
     Imported,
-    compose::{self, Front, backing},
+    compose::{self, backing},
     deploy, dockerfile, names,
-    procfile::{self, Use},
+    procfile::{Procfile, Use},
     site::Target,
 };
 
@@ -114,11 +114,12 @@ pub fn start(directory: &Path, target: Target<'_>, inputs: &Inputs) -> Result<Im
 /// Takes the application from a Procfile, and its databases and tools from the Compose files beside it.
 fn combine(source: &Source, dir: &Path, target: Target<'_>, inputs: &Inputs) -> Result<Imported> {
     let containers = compose_files(dir);
-    let mut processes = procfile::convert(source, dir, target, Use::Development)?;
-    let Some(compose_file) = containers.first() else { return Ok(processes) };
-    let mut alone = |why: &str| {
-        processes.notes.push(Note::general(compose_file, format!("not used, because {why}")));
-        Ok(processes.clone())
+    let procfile = Procfile::read(source, Use::Development)?;
+    let Some(compose_file) = containers.first() else { return Ok(procfile.convert(target)) };
+    let alone = |why: &str| {
+        let mut imported = Procfile::read(source, Use::Development)?.convert(target);
+        imported.notes.push(Note::general(compose_file, format!("not used, because {why}")));
+        Ok(imported)
     };
     if !target.has_docker {
         return alone("`docker` is not installed");
@@ -128,13 +129,13 @@ fn combine(source: &Source, dir: &Path, target: Target<'_>, inputs: &Inputs) -> 
     let is_dev = source.path.ends_with(PROCFILE_DEV);
     let folder_name = names::valid(&names::of_directory(dir)).parse().ok().filter(|_| is_dev);
     let target = Target { run: target.run.or(folder_name.as_ref()), ..target };
-    let names: Vec<_> = procfile::parse(source)?.iter().map(|process| process.name).collect();
+    let names: Vec<_> = procfile.processes.iter().map(|process| process.name).collect();
     let mut split = backing::Split::default();
     let converted =
         compose::load(&containers, dir, Variables::read(dir, inputs)?).and_then(|mut root| {
             split = backing::split(&mut root, dir, target, &names);
             let is_empty = root.children_of("services").is_empty();
-            (!is_empty).then(|| compose::write(&root, dir, target, &Front::default())).transpose()
+            (!is_empty).then(|| compose::write(&root, dir, target)).transpose()
         });
     let mut imported = match converted {
         Err(error) if is_dev => return alone(&format!("it cannot be read: {error}")),
@@ -150,9 +151,7 @@ fn combine(source: &Source, dir: &Path, target: Target<'_>, inputs: &Inputs) -> 
         }
     };
 
-    let groups = procfile::groups_beside(source, dir, Use::Development, &split.services)?;
-    imported.text = format!("{}\n{}", imported.text, groups.text);
-    imported.notes.extend(groups.notes);
+    imported = procfile.add_to(imported, &split.services);
     if !split.replaced.is_empty() {
         let names = split.replaced.join(", ");
         let message = format!("the processes of {} run in place of {names}", source.path.display());
@@ -174,15 +173,13 @@ pub fn import_for(files: &[PathBuf], inputs: &Inputs, target: Target<'_>) -> Res
     let has_env_files = !variables.get("COMPOSE_ENV_FILES").unwrap_or_default().is_empty();
 
     let mut imported = match sources.iter().find(|source| is_procfile(source)) {
-        Some(source) if files.len() == 1 => procfile::convert(source, dir, target, Use::Plain)?,
+        Some(source) if files.len() == 1 => Procfile::read(source, Use::Plain)?.convert(target),
         Some(source) => {
             let message =
                 format!("{} is a Procfile, which cannot be merged", source.path.display());
             return Err(ImportError::general(message));
         }
-        None => {
-            compose::write(&compose::load(files, dir, variables)?, dir, target, &Front::default())?
-        }
+        None => compose::write(&compose::load(files, dir, variables)?, dir, target)?,
     };
     if let Some(unread) = override_of(first).filter(|_| files.len() == 1) {
         let message = "not imported; to merge it, name it after the first file";

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use driver_config::parse::source::Source;
 use driver_project::{
-    RELEASE, WEB,
+    Folder, RELEASE, WEB,
     meaning::{base_name, is_one_of, leading_port},
     outcome::{ImportError, Note, Result},
     shell::own_port,
@@ -21,7 +21,8 @@ use crate::{
 };
 
 const PROCESSES_MAX: usize = 1_000;
-const LOCAL_ENV_FILE: &str = ".env.local";
+/// `AirPlay` has port 5000 on a Mac.
+const PORT_DEFAULT: u16 = if cfg!(target_os = "macos") { 5001 } else { 5000 };
 /// The tries of `release` beside a container, whose database may not accept connections yet.
 const RELEASE_ATTEMPTS: i64 = 6;
 
@@ -40,26 +41,106 @@ pub(super) struct Process<'a> {
     pub(super) command: &'a str,
 }
 
-/// What the group of each line depends on.
-struct Procfile<'a> {
-    directory: &'a Path,
+/// The conversion of one file.
+pub(super) struct Procfile<'a> {
+    source: &'a Source,
+    folder: Folder,
     purpose: Use,
-    has_release: bool,
+    pub(super) processes: Vec<Process<'a>>,
     has_containers: bool,
     /// The groups that start before all others and stop after them.
     databases: BTreeSet<String>,
-    /// The ports that a variable can change.
-    ports: BTreeSet<u16>,
 }
 
-impl Procfile<'_> {
+impl<'a> Procfile<'a> {
+    pub(super) fn read(source: &'a Source, purpose: Use) -> Result<Self> {
+        let folder = Folder::open(source.path.parent().unwrap_or(Path::new("")), &[]);
+        let processes = parse(source)?;
+        let databases = BTreeSet::new();
+        Ok(Self { source, folder, purpose, processes, has_containers: false, databases })
+    }
+
+    /// A whole file.
+    pub(super) fn convert(self, target: Target<'_>) -> Imported {
+        let root = target.root(&names::valid(&names::of_directory(&self.folder.dir)));
+        let text = document::render([root.with("env_file", self.env_files())]);
+        self.add_to(Imported { text, ..Imported::default() }, &[])
+    }
+
+    /// Adds the tables of the processes to a file that has `services` already.
+    pub(super) fn add_to(mut self, mut imported: Imported, services: &[Backing]) -> Imported {
+        let mut notes = Vec::new();
+        let path = &self.source.path;
+        for process in self.processes.extract_if(.., |process| is_replaced(process, services)) {
+            let message = "not run, because the Compose file has it";
+            notes.push(Note::at(path, process.line, process.name, message));
+        }
+        let written: Vec<_> = self.processes.iter().map(|it| it.name.to_owned()).collect();
+        let groups = names::assign(&written, &[]);
+        let own = self.others().filter(|it| is_database(it.command)).map(|it| &groups[it.name]);
+        let stores = services.iter().filter(|it| it.is_store).map(|service| &service.group);
+        self.databases = own.chain(stores).cloned().collect_tree();
+        self.has_containers = !services.is_empty();
+
+        let listen = format!("127.0.0.1:${{PORT:-{PORT_DEFAULT}}}");
+        let mut tables = Vec::new();
+        if self.purpose == Use::Development {
+            let provider = Table::new("provider", "process").with("kind", "process");
+            tables.push(provider.with("inherit_env", true));
+        }
+        for Process { line, name, command } in &self.processes {
+            let mut note = |message: &str| notes.push(Note::at(path, *line, name, message));
+            let group = groups[*name].as_str();
+            if group != *name {
+                note(&format!("renamed to `{group}`"));
+            }
+            tables.push(self.group(group, command));
+            match (group, own_port(command)) {
+                (RELEASE, _) => note(
+                    "runs once, and again when its group changes or on `levelhead run release`",
+                ),
+                (WEB, Some((port, _))) => note(&format!(
+                    "gets no service, because it listens on port {port}; the variable PORT overrides that port"
+                )),
+                (WEB, None) => tables.push(Table::new("service", WEB).with("listen", &listen)),
+                (_, Some((port, _))) if is_database(command) => note(&format!(
+                    "in a second checkout, set PORT_{port}, and also change that port in .env and in your code"
+                )),
+                _ => {}
+            }
+        }
+
+        if self.purpose == Use::Plain {
+            notes.push(Note::general(path, "nodes get `.env`, but of your shell's variables only PATH, HOME, LANG, TZ, TMPDIR and those in their command; pass another with `boot.env.NAME = \"${NAME}\"`"));
+        }
+        if let Some(script) = self.folder.first(".venv/bin/activate venv/bin/activate") {
+            notes.push(Note::general(path, format!("programs come from your PATH; for those of your virtual environment, first run `. {script}`")));
+        }
+        imported.text = format!("{}\n{}", imported.text, document::render(tables));
+        imported.notes.extend(notes);
+        imported
+    }
+
+    /// The processes besides `web` and `release`.
+    fn others(&self) -> impl Iterator<Item = &Process<'a>> {
+        self.processes.iter().filter(|process| ![WEB, RELEASE].contains(&process.name))
+    }
+
+    fn env_files(&self) -> Value {
+        // `dev` must not convert the project differently once the file appears.
+        let is_there = self.purpose == Use::Plain && self.folder.first(".env").is_some();
+        let main = if is_there { ".env".into() } else { Value::optional_file(".env") };
+        let local = self.folder.first(".env.local").filter(|_| self.purpose == Use::Development);
+        Value::list([main].into_iter().chain(local.map(Value::optional_file)))
+    }
+
     fn group(&self, name: &str, line: &str) -> Table {
         let is_database = self.databases.contains(name);
         let port = own_port(line).map(|(port, _)| port);
         let mut table = Table::new("group", name).with("kind", (name == RELEASE).then_some("job"));
         if !is_database {
             let after = Value::table(self.databases.iter().map(|group| (group, "ready")));
-            let has_release = self.has_release && name != RELEASE;
+            let has_release = name != RELEASE && self.processes.iter().any(|it| it.name == RELEASE);
             table.set("after", after.and(RELEASE, has_release.then_some("completed")));
         }
 
@@ -72,11 +153,11 @@ impl Procfile<'_> {
             let fixed = port.map(|port| Value::with("http", format!("${{PORT:-{port}}}")));
             table.set("boot.ports", fixed.unwrap_or(Value::list(["http"])));
         }
-        table.set("boot.env_file", env_files(self.directory, self.purpose));
-        table.set_each("boot.env", command::foreman_env());
+        table.set("boot.env_file", self.env_files());
+        table.set_env(command::foreman_env());
         // For a working copy, the processes get the whole environment of the shell.
         if self.purpose == Use::Plain {
-            table.set_each("boot.env", command::passed_variables(line));
+            table.set_env(command::passed_variables(line));
         }
 
         if name == RELEASE {
@@ -92,7 +173,7 @@ impl Procfile<'_> {
         if self.purpose == Use::Development && program_of(line) == "postgres" {
             table.set("boot.stop_signal", "INT");
         }
-        table.with("boot.tty", true).with("watch", watch::of_command(line, self.directory))
+        table.with("boot.tty", true).with("watch", watch::of_command(line, &self.folder))
     }
 
     /// A port in the line can be changed by a variable, so that a second checkout can run beside the first.
@@ -109,9 +190,10 @@ impl Procfile<'_> {
     /// second checkout would use the database of the first.
     fn escaped(&self, text: &str) -> String {
         let hosts = ["localhost:", "127.0.0.1:", "0.0.0.0:", "[::1]:"];
+        let ports: Vec<_> = self.others().filter_map(|it| Some(own_port(it.command)?.0)).collect();
         let mut written = String::new();
         for mut part in command::escaped(text).split_inclusive(':') {
-            if let Some(port) = leading_port(part).filter(|port| self.ports.contains(port))
+            if let Some(port) = leading_port(part).filter(|port| ports.contains(port))
                 && hosts.iter().any(|host| written.ends_with(host))
             {
                 written += &names::port_variable(port);
@@ -144,100 +226,6 @@ fn is_replaced(Process { name, command, .. }: &Process<'_>, services: &[Backing]
     })
 }
 
-fn env_files(directory: &Path, purpose: Use) -> Value {
-    // `dev` must not convert the project differently once the file appears.
-    let is_there = purpose == Use::Plain && directory.join(".env").is_file();
-    let mut files = vec![if is_there { ".env".into() } else { Value::optional_file(".env") }];
-    if purpose == Use::Development && directory.join(LOCAL_ENV_FILE).is_file() {
-        files.push(Value::optional_file(LOCAL_ENV_FILE));
-    }
-    Value::List(files)
-}
-
-pub(super) fn convert(
-    source: &Source,
-    dir: &Path,
-    target: Target<'_>,
-    purpose: Use,
-) -> Result<Imported> {
-    let root = target.root(&names::valid(&names::of_directory(dir)));
-    let root = document::render([root.with("env_file", env_files(dir, purpose))]);
-    let groups = groups_beside(source, dir, purpose, &[])?;
-    Ok(Imported { text: format!("{root}\n{}", groups.text), ..groups })
-}
-
-/// The tables of the processes, for a file that has `services` already.
-pub(super) fn groups_beside(
-    source: &Source,
-    directory: &Path,
-    purpose: Use,
-    services: &[Backing],
-) -> Result<Imported> {
-    let mut notes = Vec::new();
-    let mut processes = parse(source)?;
-    for Process { line, name, .. } in processes.extract_if(.., |it| is_replaced(it, services)) {
-        notes.push(Note::at(&source.path, line, name, "not run, because the Compose file has it"));
-    }
-    let written: Vec<_> = processes.iter().map(|process| process.name.to_owned()).collect();
-    let groups = names::assign(&written, &[]);
-
-    let others = processes.iter().filter(|process| ![WEB, RELEASE].contains(&process.name));
-    let own = others.clone().filter(|it| is_database(it.command)).map(|it| &groups[it.name]);
-    let stores = services.iter().filter(|service| service.is_store).map(|service| &service.group);
-    let file = Procfile {
-        directory,
-        purpose,
-        has_release: groups.contains_key(RELEASE),
-        has_containers: !services.is_empty(),
-        databases: own.chain(stores).cloned().collect_tree(),
-        ports: others.filter_map(|it| Some(own_port(it.command)?.0)).collect_tree(),
-    };
-
-    let mut tables = Vec::new();
-    if purpose == Use::Development {
-        let provider = Table::new("provider", "process").with("kind", "process");
-        tables.push(provider.with("inherit_env", true));
-    }
-    for Process { line, name, command } in processes {
-        let mut note = |message: &str| notes.push(Note::at(&source.path, line, name, message));
-        let group = groups[name].as_str();
-        if group != name {
-            note(&format!("renamed to `{group}`"));
-        }
-        tables.push(file.group(group, command));
-        match (group, own_port(command)) {
-            (RELEASE, _) => {
-                note("runs once, and again when its group changes or on `levelhead run release`")
-            }
-            (WEB, Some((port, _))) => note(&format!(
-                "gets no service, because it listens on port {port}; the variable PORT overrides that port"
-            )),
-            (WEB, None) => tables.push(Table::new("service", WEB).with("listen", listen())),
-            (_, Some((port, _))) if is_database(command) => note(&format!(
-                "in a second checkout, set PORT_{port}, and also change that port in .env and in your code"
-            )),
-            _ => {}
-        }
-    }
-
-    if purpose == Use::Plain {
-        notes.push(Note::general(&source.path, "nodes get `.env`, but of your shell's variables only PATH, HOME, LANG, TZ, TMPDIR and those in their command; pass another with `boot.env.NAME = \"${NAME}\"`"));
-    }
-    let has_venv = |name: &&str| directory.join(name).join("bin/activate").is_file();
-    if let Some(venv) = [".venv", "venv"].into_iter().find(has_venv) {
-        let message = format!(
-            "programs come from your PATH; for those of {venv}, first run `. {venv}/bin/activate`"
-        );
-        notes.push(Note::general(&source.path, message));
-    }
-    Ok(Imported { text: document::render(tables), notes, ..Imported::default() })
-}
-
-/// `AirPlay` has port 5000 on a Mac.
-fn listen() -> String {
-    format!("127.0.0.1:${{PORT:-{}}}", if std::env::consts::OS == "macos" { 5001 } else { 5000 })
-}
-
 pub(super) fn parse(source: &Source) -> Result<Vec<Process<'_>>> {
     let mut processes: Vec<Process<'_>> = Vec::new();
     // A line may end with LF, CRLF or CR.
@@ -249,10 +237,10 @@ pub(super) fn parse(source: &Source) -> Result<Vec<Process<'_>>> {
         }
         let error = |message: &str| Err(ImportError::at(&source.path, line, message));
         let (name, command) = text.split_once(':').unwrap_or_default();
-        let (name, command) = (name.trim_end(), command.trim_start());
-        let is_name =
-            !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "_-.".contains(c));
-        if !is_name || command.is_empty() || command.contains('\0') {
+        let name = name.trim_end();
+        let command = command.trim_start();
+        let is_name = name.chars().all(|c| c.is_alphanumeric() || "_-.".contains(c));
+        if name.is_empty() || !is_name || command.is_empty() || command.contains('\0') {
             return error("a line of a Procfile must be `NAME: COMMAND`");
         }
         if let Some(first) = processes.iter().find(|first| first.name == name) {

@@ -1,6 +1,10 @@
 //! The hosts and domains that `init` deploys a project to.
 
-use std::{collections::BTreeSet, net::Ipv6Addr, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv6Addr,
+    path::PathBuf,
+};
 
 use driver_project::{
     Choices,
@@ -57,7 +61,7 @@ impl Target<'_> {
 }
 
 /// Where a project is deployed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Site {
     uuid: Uuid,
     /// The name and the address of each host. Without any, the project runs on this machine.
@@ -66,6 +70,7 @@ pub struct Site {
     pub choices: Choices,
     /// The env file for generated secrets.
     pub secrets_file: String,
+    pub(crate) front: Front,
 }
 
 impl Site {
@@ -76,10 +81,8 @@ impl Site {
             let Some(host) = host_of(address) else {
                 // The text may hold a password, so it is not repeated.
                 let message = format!("--host number {number} is not an SSH address");
-                return Err(ImportError::hinted(
-                    message,
-                    "write it as USER@HOST or USER@HOST:PORT",
-                ));
+                let hint = "write it as USER@HOST or USER@HOST:PORT";
+                return Err(ImportError::hinted(message, hint));
             };
             if hosts.iter().any(|(_, known)| known == address) {
                 let message = format!("{address} is given twice");
@@ -96,8 +99,13 @@ impl Site {
             let hint = "write only the name, as in --domain shop.example.com";
             return Err(ImportError::hinted(format!("{bad:?} is not a domain name"), hint));
         }
+        let front = Front::default();
         let secrets_file = "cluster.env".to_owned();
-        Ok(Self { uuid, hosts, domains, choices: Choices::default(), secrets_file })
+        Ok(Self { uuid, hosts, domains, choices: Choices::default(), secrets_file, front })
+    }
+
+    pub(super) fn with_front(&self, front: Front) -> Self {
+        Self { front, ..self.clone() }
     }
 
     pub(super) fn has_hosts(&self) -> bool {
@@ -192,4 +200,15 @@ pub(super) fn host_of(address: &str) -> Option<&str> {
     let (host, port) = rest.rsplit_once(':').filter(|_| !is_ipv6(rest)).unwrap_or((rest, "22"));
     let has_port = port.parse::<u16>().is_ok_and(|port| port > 0);
     (is_word(user, "@_") && has_port && (is_word(host, "") || is_ipv6(host))).then_some(host)
+}
+
+/// The services of a Compose file that get the requests of a site.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Front {
+    /// The service that gets the domain.
+    pub(crate) service: Option<String>,
+    /// That service and the applications to which it passes requests, each with its port if that speaks HTTP.
+    pub(crate) ports: BTreeMap<String, Option<u16>>,
+    /// The volumes that would hide a new image's files, each with the service that has that image.
+    pub(crate) built_volumes: BTreeMap<String, String>,
 }

@@ -2,9 +2,7 @@
 //!
 //! It lists only source files, because a program that writes to a watched file would restart itself.
 
-use std::path::Path;
-
-use driver_config::parse::source;
+use driver_project::{Folder, dockerfile::with_scripts, meaning::ends_in};
 
 use super::document::Value;
 
@@ -47,110 +45,37 @@ const RELOADING_MODES: [(&str, &str); 5] = [
 /// Servers that keep a project's data, and stay in the foreground.
 pub(super) const DATABASES: &str = "postgres postmaster mysqld mariadbd mongod redis-server valkey-server \
     memcached elasticsearch rabbitmq-server minio";
-/// The most scripts that are followed from one command.
-const SCRIPTS_MAX: usize = 8;
 
 /// The patterns for a line of a Procfile. It has none if it needs no restart to see an edit.
-pub(super) fn of_command(line: &str, directory: &Path) -> Value {
-    let command = Command::read(line, directory);
-    if command.reloads() || command.has(DATABASES) || command.has("pg_ctl docker docker-compose") {
+pub(super) fn of_command(line: &str, folder: &Folder) -> Value {
+    let text = with_scripts(folder, line);
+    let has = |names: &str| programs(&text).any(|name| names.split(' ').any(|known| known == name));
+    let is_in_mode = RELOADING_MODES.iter().any(|(programs, modes)| has(programs) && has(modes));
+    let reloads = (is_in_mode || has(RELOADERS)) && !has("--noreload --no-reload");
+    if reloads || has(DATABASES) || has("pg_ctl docker docker-compose") {
         return Value::Absent;
     }
-    let is_task = command.has("make just");
+
+    // A task or a script of the project runs the project's language.
+    let scripts = line.split(' ').map(|word| word.trim_start_matches("./"));
+    let is_own = |path: &&str| !path.starts_with(['.', '/']) && folder.text(path).starts_with("#!");
+    let scripts = scripts.filter(|path| is_own(path) || (ends_in(path, "sh") && folder.has(path)));
+    let scripts: Vec<_> = scripts.map(|path| format!("/{path}")).collect();
+    let is_task = has("make just") || !scripts.is_empty();
     let languages = LANGUAGES.iter().filter(|(programs, manifests, _)| {
-        command.has(programs) || (is_task && present(manifests, directory).next().is_some())
+        has(programs) || (is_task && folder.first(manifests).is_some())
     });
     let code = languages.flat_map(|(.., patterns)| patterns.split(' '));
-    in_order(code.chain(command.scripts.iter().map(String::as_str)).collect())
-}
-
-/// The patterns for an image. Its code is a copy, so even a reloader in it needs a new build.
-pub(super) fn of_image(directory: &Path) -> Value {
-    let used = LANGUAGES.iter().filter(|(_, names, _)| present(names, directory).next().is_some());
-    let mut all: Vec<_> = used.clone().flat_map(|(.., patterns)| patterns.split(' ')).collect();
-    if all.is_empty() {
-        // The container cannot write to the folder.
-        return Value::list(["."]);
-    }
-    all.extend(["Dockerfile", "*.sh", "*.html", "*.css"]);
-    all.extend(used.flat_map(|(_, manifests, _)| present(manifests, directory)));
-    in_order(all)
-}
-
-fn present<'a>(files: &'a str, directory: &Path) -> impl Iterator<Item = &'a str> {
-    files.split(' ').filter(|name| directory.join(name).is_file())
-}
-
-/// The last match wins, so exceptions go to the end.
-fn in_order(mut patterns: Vec<&str>) -> Value {
+    let mut patterns: Vec<_> = code.chain(scripts.iter().map(String::as_str)).collect();
+    // The last match wins, so exceptions go to the end.
     patterns.sort_by_key(|pattern| pattern.starts_with('!'));
     Value::list(patterns)
 }
 
-/// A command, with the shell scripts and the scripts of `package.json` that it calls.
-#[derive(Default)]
-struct Command {
-    words: Vec<String>,
-    /// The patterns of the project's own executable scripts among them.
-    scripts: Vec<String>,
-    /// True if a Python program turns its reloader on in its code.
-    starts_reloader: bool,
-}
-
-impl Command {
-    fn read(line: &str, directory: &Path) -> Self {
-        let text_of = |name: &str| source::read(&directory.join(name)).ok().map(|file| file.text);
-        let package = text_of("package.json").unwrap_or_default();
-        let package: serde_json::Value = package.parse().unwrap_or_default();
-        let mut command = Self::default();
-        let mut pending = vec![line.to_owned()];
-        for _ in 0..SCRIPTS_MAX {
-            let Some(text) = pending.pop() else { break };
-            let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-            let is_gap = |c: char| c.is_whitespace() || "\"';&|=()".contains(c);
-            let words = lines.flat_map(|line| line.split(is_gap));
-            for word in words.filter(|word| !word.is_empty()) {
-                let before = command.words.last().map_or("", String::as_str);
-                let path = word.trim_start_matches("./");
-                let extension = Path::new(path).extension().unwrap_or_default();
-                if ["run", "npm", "pnpm", "yarn", "bun"].contains(&before)
-                    && let Some(script) = package["scripts"][word].as_str()
-                {
-                    pending.push(script.to_owned());
-                } else if !path.starts_with(['/', '.'])
-                    && let Some(file) = text_of(path)
-                {
-                    let interpreter = file.lines().next().and_then(|line| line.strip_prefix("#!"));
-                    command.starts_reloader |= extension == "py"
-                        && (file.contains("debug=True") || file.contains("reload=True"));
-                    if extension == "sh" || interpreter.is_some_and(|line| line.ends_with("sh")) {
-                        command.scripts.push(format!("/{path}"));
-                        pending.push(file);
-                    } else if let Some(interpreter) = interpreter {
-                        command.scripts.extend(extension.is_empty().then(|| format!("/{path}")));
-                        pending.push(interpreter.to_owned());
-                    }
-                }
-                command.words.push(word.to_owned());
-            }
-        }
-        command
-    }
-
-    /// True if it has one of `names`, also as in `bin/python3.12` or `css:watch`.
-    fn has(&self, names: &str) -> bool {
-        self.words.iter().filter(|word| !word.contains("://")).any(|word| {
-            let name = word.rsplit(['/', ':']).next().unwrap_or(word);
-            let name = name.split('[').next().unwrap_or(name);
-            let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
-            names.split(' ').any(|known| known == name)
-        })
-    }
-
-    fn reloads(&self) -> bool {
-        let is_in_mode =
-            RELOADING_MODES.iter().any(|(programs, modes)| self.has(programs) && self.has(modes));
-        (self.starts_reloader || is_in_mode || self.has(RELOADERS))
-            && !self.has("--noreload --no-reload")
-    }
+/// The words of a command, in which `bin/python3.12` counts as `python`, and `css:watch` as `watch`.
+fn programs(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| c.is_whitespace() || "\"';&|=()[".contains(c));
+    let names =
+        words.filter(|it| !it.contains("://")).filter_map(|it| it.rsplit(['/', ':']).next());
+    names.map(|name| name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.'))
 }

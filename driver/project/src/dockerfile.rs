@@ -42,6 +42,7 @@ pub struct Stage {
 #[derive(Clone, Default)]
 pub struct Dockerfile {
     pub path: String,
+    pub text: String,
     pub context: String,
     pub target: Option<String>,
     pub stages: Vec<Stage>,
@@ -61,7 +62,7 @@ impl Dockerfile {
             let is_whole = file.context == "." || languages::manifest(folder).is_none();
             let serves = is_whole && !stage.copied.is_empty() && stage.port().is_some();
             // A file that only runs a buildpack says nothing about the application.
-            (file.rank() < 2 || serves) && !folder.mentions(&file.path, &["/buildpacks/"])
+            (file.rank() < 2 || serves) && !file.text.contains("/buildpacks/")
         });
         let best = all.iter().map(Self::rank).min();
         all.retain(|file| Some(file.rank()) == best);
@@ -111,9 +112,9 @@ impl Dockerfile {
     }
 
     pub fn parse(text: &str) -> Self {
-        let mut file = Self::default();
+        let mut file = Self { text: instructions(text), ..Self::default() };
         let mut stage = Stage::default();
-        for line in instructions(text).lines() {
+        for line in file.text.clone().lines() {
             let Some((verb, rest)) = line.trim().split_once(char::is_whitespace) else { continue };
             let lookup =
                 |name: &str| Some(stage.env.get(name).or(file.args.get(name))?.as_str().into());
@@ -236,16 +237,22 @@ pub fn is_dockerfile(path: &str) -> bool {
         && !meaning::ends_in(path, "dockerignore sh md tt erb j2 template yml yaml")
 }
 
-/// `command`, followed by the project's scripts that it may run.
+/// `command`, followed by the project's shell scripts and scripts of `package.json` that it may run.
 pub fn with_scripts(folder: &Folder, command: &str) -> String {
     let is_script = |path: &&str| has_word(path, "sh conf ini Procfile bin entrypoint start");
-    let mut scripts: Vec<_> = folder.own_files().filter(is_script).collect();
+    let mut files: Vec<_> = folder.own_files().filter(is_script).collect();
+    let mut package: serde_json::Value = folder.text("package.json").parse().unwrap_or_default();
     let mut text = command.to_owned();
     for _ in 0..SCRIPTS_MAX {
-        let names: Vec<_> = text.split([' ', '\n', '/', '"', '\'', ';']).collect();
-        let next = scripts.iter().position(|path| names.contains(&meaning::base_name(path)));
+        let words: Vec<_> = text.split([' ', '\n', '/', '"', '\'', ';']).collect();
+        let calls = words.windows(2).filter(|pair| is_one_of(pair[0], "run npm pnpm yarn bun"));
+        let mut paths = calls.map(|pair| format!("/scripts/{}", pair[1]));
+        let script =
+            paths.find_map(|path| package.pointer_mut(&path)?.take().as_str().map(str::to_owned));
+        let file = files.iter().position(|path| words.contains(&meaning::base_name(path)));
+        let next = script.or_else(|| Some(folder.statements(files.remove(file?))));
         let Some(next) = next else { break };
-        text = format!("{text}\n{}", folder.statements(scripts.remove(next)));
+        text = format!("{text}\n{next}");
     }
     text
 }

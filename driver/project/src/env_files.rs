@@ -85,7 +85,7 @@ pub(crate) fn read(folder: &Folder, facts: &mut Facts) {
         !is_set && !read_variable(Guessed(file), name, value, facts) && !value.is_empty()
     });
     if !unset.is_empty() {
-        let names = Vec::from_iter(unset.into_keys()).join(", ");
+        let names = unset.into_keys().collect::<Vec<_>>().join(", ");
         facts.guess(file, check::EXAMPLE, format!("the site runs without its values for {names}"));
     }
 }

@@ -111,6 +111,8 @@ pub struct Facts {
     pub data: Vec<String>,
     /// True if a file lists the volumes of the image, so that none is guessed.
     pub has_declared_data: bool,
+    /// True if a warning names data that has no volume.
+    pub has_unplaced_data: bool,
     /// The variables that name a database file, each with its value and that file.
     pub sqlite: BTreeMap<String, (String, String)>,
     pub env: BTreeMap<String, String>,
@@ -143,7 +145,7 @@ impl Facts {
     pub fn new(folder: &Folder, domains: &[String], choices: &Choices, secrets_file: &str) -> Self {
         let mut facts = Self { choices: choices.clone(), port: choices.port, ..Self::default() };
         facts.domains = domains.to_vec();
-        facts.secrets_file = secrets_file.to_owned();
+        secrets_file.clone_into(&mut facts.secrets_file);
         facts.databases.clone_from(&choices.with);
         env_files::read_known(folder, &mut facts);
         facts
@@ -176,11 +178,9 @@ impl Facts {
     pub fn notes(&self) -> Vec<Note> {
         let mut notes = Vec::new();
         for (file, check, all) in &self.taken {
-            let note = |message| Note::general(Path::new(file), message);
-            notes.push(match check {
-                Some(check) => note(format!("{}; {check}", all.join(", "))).ranked(Rank::Guess),
-                None => note(all.join(", ")),
-            });
+            let end = check.map(|check| format!("; {check}")).unwrap_or_default();
+            let rank = if check.is_some() { Rank::Guess } else { Rank::Difference };
+            notes.push(Note::general(Path::new(file), all.join(", ") + &end).ranked(rank));
         }
         [notes, self.warnings.clone()].concat()
     }
@@ -224,10 +224,9 @@ impl Facts {
         let is_open = !self.env.contains_key(name) && !self.settled.contains(name);
         // The user's own value stays, unless it is one for development.
         let own = self.known.get(name);
-        if meaning::is_usable(name)
-            && is_open
-            && own.is_none_or(|own| meaning::for_production(name, own, &self.domains).is_some())
-        {
+        let is_kept =
+            own.is_some_and(|it| meaning::for_production(name, it, &self.domains).is_none());
+        if meaning::is_usable(name) && is_open && !is_kept {
             self.env.insert(name.to_owned(), value.to_owned());
             self.record(basis, check::VARIABLE, format!("{name}={value}"));
         }
@@ -244,6 +243,13 @@ impl Facts {
     /// True if the project has that database, or another that takes its place.
     pub fn has(&self, engine: Engine) -> bool {
         self.databases.iter().chain(&self.provided).any(|known| known.is_sql() == engine.is_sql())
+    }
+
+    /// `value` with the site's domain, if it is a URL of the site on the author's machine.
+    pub fn own_url(&self, value: &str) -> Option<String> {
+        let path = value.strip_prefix(&format!("http://localhost:{}", self.port?))?;
+        let is_whole = path.is_empty() || path.starts_with('/');
+        is_whole.then_some(format!("https://{}{path}", self.domains.first()?))
     }
 
     /// True if the site has an SQL server.

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use self::{
-    Convention::{Data, Key, Migration, Needs, Reads, Set, Settings, Trust, Unsupported, Worker},
+    Convention::{Data, Key, Migration, Needs, Reads, Set, Settings, Trust, Worker},
     Sign::{File, Language, Package},
 };
 use crate::{
@@ -44,8 +44,6 @@ enum Convention {
     Needs(Engine),
     /// The command of a worker, for a project that lists no processes.
     Worker(&'static str),
-    /// A server that there is no template for.
-    Unsupported(&'static str),
 }
 
 const RAILS: Sign = File("config/application.rb");
@@ -63,6 +61,7 @@ const CONVENTIONS: &[(Sign, Convention)] = &[
     (File("config/database.yml"), Migration("bundle exec rails db:prepare")),
     (File("config.ru"), Set("RACK_ENV=production")),
     (Package("sidekiq bullmq rq"), Needs(Engine::Redis)),
+    (Package("rq"), Reads("RQ_REDIS_URL")),
     (Package("sidekiq"), Worker("bundle exec sidekiq")),
     (Language(PYTHON), Trust(TRUST_OF_PYTHON)),
     (Package("gunicorn uvicorn"), Trust(TRUST_OF_PYTHON)),
@@ -75,7 +74,6 @@ const CONVENTIONS: &[(Sign, Convention)] = &[
     (Language("package.json"), Set("NODE_ENV=production")),
     (File("prisma/schema.prisma"), Settings("prisma/schema.prisma")),
     (Package("next-auth"), Trust("AUTH_TRUST_HOST=true")),
-    (Package("mongoose mongodb pymongo mongoengine mongoid mongo-driver"), Unsupported("MongoDB")),
     (Package("gin-gonic"), Set("GIN_MODE=release")),
     (Package("phoenix"), Set("PHX_SERVER=true")),
     (Package("phoenix"), Settings("config/runtime.exs config/releases.exs")),
@@ -96,6 +94,7 @@ const CONVENTIONS: &[(Sign, Convention)] = &[
 const PROGRAMS: &str = "aspnet gunicorn uvicorn";
 const POSTGRES_DRIVERS: &str = "pg pgx pq postgres postgresql postgrex psycopg psycopg2 asyncpg";
 const MYSQL_DRIVERS: &str = "mysql mysql2 mysqlclient pymysql mariadb myxql trilogy";
+const MONGO_DRIVERS: &str = "mongoose mongodb pymongo mongoengine mongoid mongo-driver";
 const SQLITE_DRIVERS: &str =
     "sqlite sqlite3 rusqlite aiosqlite better-sqlite3 go-sqlite3 ecto_sqlite3";
 
@@ -107,8 +106,9 @@ impl Dependencies {
         // tidy: reads a project's manifests
         let others = [languages::MANIFESTS, languages::UNSUPPORTED, "prisma/schema.prisma"];
         let others = others.iter().flat_map(|list| list.split(' ')).map(str::to_owned);
+        let members = folder.named("Cargo.toml").map(str::to_owned);
         let mut all = Vec::new();
-        for file in python::requirements(folder).into_iter().chain(others) {
+        for file in python::requirements(folder).into_iter().chain(others).chain(members) {
             let mut text = folder.statements(&file).to_lowercase();
             if let Ok(manifest) = text.parse::<Value>() {
                 text = format!("{} {}", manifest["dependencies"], manifest["require"]);
@@ -154,19 +154,25 @@ pub fn read(folder: &Folder, image: Option<&Dockerfile>, scripts: &str, facts: &
             Trust(variables) => trust(file, variables, facts),
             Key(name) => facts.add_secret(name, Secret::Random),
             Data(path) => facts.add_data(Guessed(file), path),
-            Migration(line) if is_copied(file) && !migrates(scripts) => facts.add_command(Guessed(file), RELEASE, line),
+            Migration(line) if is_copied(file) && !migrates(scripts) => {
+                facts.add_command(Guessed(file), RELEASE, line)
+            }
             Reads(names) => facts.variables.extend(names.split(' ').map(str::to_owned)),
             Settings(paths) => paths.split(' ').for_each(|path| read_settings(folder, path, facts)),
             Worker(line) if !lists_processes => facts.add_command(Guessed(file), "worker", line),
             Needs(engine) => facts.need(Guessed(file), engine),
-            Unsupported(server) if !facts.is_stack => facts.warn(file, format!("it needs {server}, which `init` cannot add; put the address of one in {}, or add a group for it", facts.secrets_file)),
-            Migration(_) | Worker(_) | Unsupported(_) => {}
+            Migration(_) | Worker(_) => {}
         }
     }
 
     rails(folder, facts);
     databases(&dependencies, facts);
     django::read(folder, scripts, facts);
+    if let (Some(image), Some(file)) = (image, folder.first("manage.py"))
+        && !has_word(&format!("{} {scripts}", image.text), "collectstatic")
+    {
+        facts.warn(file, "the image does not seem to run `collectstatic`, so its static files may be missing; add that to the Dockerfile");
+    }
     if facts.has_server() && !migrates(scripts) && facts.command(RELEASE).is_none() {
         let how = "no migration is known, so the program must create its own tables, or else needs a `release` job";
         facts.guess(RELEASE, check::MIGRATION, how);
@@ -242,14 +248,24 @@ fn rails(folder: &Folder, facts: &mut Facts) {
 
 /// Adds a database if the dependencies have a driver for only that one.
 fn databases(dependencies: &Dependencies, facts: &mut Facts) {
-    let drivers =
-        [POSTGRES_DRIVERS, MYSQL_DRIVERS, SQLITE_DRIVERS].map(|names| dependencies.find(names));
-    match drivers {
-        _ if facts.has(Engine::Postgres) => {}
-        [Some(file), None, None] => facts.need(Guessed(file), Engine::Postgres),
-        [None, Some(file), None] => facts.need(Guessed(file), Engine::Mariadb),
-        [.., Some(file)] if facts.data.is_empty() => facts.warn(file, "it can use SQLite, but no file says where its database is; put that path in `boot.volumes`, or add a server with `levelhead init --with postgres`"),
-        [Some(file), Some(_), None] => facts.warn(file, "it has drivers for several databases, so none was added; choose one with `levelhead init --with postgres` or `mariadb`"),
-        _ => {}
+    let drivers = [POSTGRES_DRIVERS, MYSQL_DRIVERS, MONGO_DRIVERS, SQLITE_DRIVERS];
+    let mut drivers = drivers.map(|names| dependencies.find(names));
+    // SQLite needs no driver in Python.
+    if drivers == [None; 4] {
+        drivers[3] = dependencies.find("sqlalchemy flask-sqlalchemy sqlmodel peewee");
     }
+    let address = facts.variables.iter().find(|name| has_word(name, "mongo mongodb"));
+    let address = address.map_or("its variable", String::as_str);
+
+    let (file, warning) = match drivers {
+        [None, None, Some(file), _] if !facts.is_stack => (file, format!("it needs MongoDB, which `init` cannot add; add a group for it, or set {address} in {}", facts.secrets_file)),
+        _ if facts.has(Engine::Postgres) => return,
+        [Some(file), None, _, None] => return facts.need(Guessed(file), Engine::Postgres),
+        [None, Some(file), _, None] => return facts.need(Guessed(file), Engine::Mariadb),
+        [.., Some(file)] if facts.data.is_empty() => (file, "it can use SQLite, but no file says where its database is; put that path in `boot.volumes`".to_owned()),
+        [Some(file), Some(_), _, None] => (file, "it has drivers for several databases, so none was added; choose one with `levelhead init --with postgres` or `mariadb`".to_owned()),
+        _ => return,
+    };
+    facts.has_unplaced_data = true;
+    facts.warn(file, warning);
 }

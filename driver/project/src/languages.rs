@@ -1,18 +1,24 @@
 //! Finds out how a project without a Dockerfile is installed, built and started.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path};
 
 use shell_words::quote;
 
 use crate::{
-    Basis::Guessed, Facts, Folder, WEB, check, frameworks::Dependencies, meaning::ends_in,
-    node::Package, platforms::document, python,
+    Basis::Guessed,
+    Facts, Folder, WEB, check,
+    frameworks::Dependencies,
+    meaning::ends_in,
+    node::Package,
+    python,
+    runtimes::{self, Declared, Runtime},
 };
 
 /// The manifests of the languages that run from their source. Node is last, as it often only builds assets.
-pub const MANIFESTS: &str = "Gemfile go.mod Cargo.toml pyproject.toml requirements.txt Pipfile setup.py manage.py hugo.toml hugo.yaml package.json";
+pub const MANIFESTS: &str =
+    "Gemfile go.mod pyproject.toml requirements.txt Pipfile setup.py manage.py package.json";
 /// Those of the languages that need a Dockerfile.
-pub const UNSUPPORTED: &str = "composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php";
+pub const UNSUPPORTED: &str = "composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php Cargo.toml hugo.toml hugo.yaml";
 pub const PAGES: &str =
     "public/index.html site/index.html www/index.html dist/index.html index.html docs/index.html";
 /// The input of a project that installs its own code too.
@@ -71,11 +77,6 @@ pub fn unsupported(folder: &Folder) -> Option<&str> {
     folder.first(UNSUPPORTED).or_else(|| folder.own_files().find(is_dotnet))
 }
 
-/// The command for an image that has none.
-pub fn start_script(folder: &Folder, facts: &mut Facts) -> Option<String> {
-    Some(Package::read(folder, "package.json", facts)?.server()?.replace("127.0.0.1", "0.0.0.0"))
-}
-
 pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
     let mut found = Installers::default();
     let dependencies = Dependencies::read(folder);
@@ -87,22 +88,30 @@ pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
         }
     }
 
+    for Declared { runtime, wanted, source, .. } in runtimes::declared(&folder.dir) {
+        if runtime != Runtime::Python {
+            facts
+                .took(source, format!("{runtime} {wanted}, which `up` compares with the server's"));
+        }
+    }
+
     // Assets are built first, but another language has the server if there is one.
-    let package =
-        Package::read(folder, "package.json", facts).filter(|package| package.is_needed(folder));
+    let package = Package::read(folder, facts).filter(|package| package.is_needed(folder));
     if let Some(package) = &package {
         package.install(folder, &mut found, facts);
     }
     python::read(folder, &mut found, facts);
     ruby(folder, &dependencies, &mut found, facts);
     go(folder, &mut found, facts);
-    rust(folder, &mut found, facts);
     if let Some(package) = package.filter(|_| facts.command(WEB).is_none()) {
         package.start(folder, &mut found, facts);
     }
 
-    if facts.command(WEB).is_none() && found.served.is_none() {
-        pages(folder, &mut found, facts);
+    let is_plain =
+        manifest(folder).is_none_or(|file| file == "package.json") && found.setup.is_empty();
+    if is_plain && facts.commands.is_empty() && found.served.is_none() {
+        let page = folder.first(PAGES).filter(|page| folder.has_files(page));
+        found.served = page.map(|page| Folder::parent(page).to_owned());
     }
     found
 }
@@ -137,10 +146,9 @@ fn ruby(folder: &Folder, dependencies: &Dependencies, found: &mut Installers, fa
 fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
     // tidy: reads the package clause of Go
     let Some(manifest) = folder.first("go.mod") else { return };
-    let is_main = |path: &&str| {
-        ends_in(path, "go") && folder.statements(path).trim_start().starts_with("package main")
-    };
-    let programs = folder.own_files().filter(is_main).map(Folder::parent);
+    let files = folder.own_files().filter(|path| ends_in(path, "go"));
+    let is_main = |path: &&str| folder.statements(path).trim_start().starts_with("package main");
+    let programs = files.filter(is_main).map(Folder::parent);
     let mut programs: Vec<_> = programs.map(str::to_owned).collect();
     programs.dedup();
     if programs.is_empty() {
@@ -157,35 +165,9 @@ fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
         return facts.guess(manifest, check::BUILD, "the build");
     }
     programs.sort_by_key(|dir| dir != "." && !ends_in(dir, "web server api app"));
-    if let Some(dir) = facts.choose_web(&programs) {
+    let chosen = facts.choose_web(&programs).unwrap_or_default();
+    if let Some(dir) = programs.iter().find(|dir| Path::new(dir).ends_with(&chosen)) {
         found.setup.push(format!("go build -o bin/server {}", quote(&format!("./{dir}"))));
         facts.add_command(Guessed(manifest), WEB, "bin/server");
-    }
-}
-
-fn rust(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
-    let Some(file) = folder.first("Cargo.toml") else { return };
-    found.add_packages("cargo build-essential libssl-dev pkg-config");
-    found.setup.push("cargo build --release".to_owned());
-    found.setup.push("rm -rf target/release/build target/release/deps".to_owned());
-
-    let manifest = document(folder, file, facts);
-    let names = ["/package/default-run", "/bin/0/name", "/package/name"];
-    let declared = names.iter().find_map(|path| manifest.pointer(path)?.as_str());
-    if let Some(name) = facts.choices.web.clone().as_deref().or(declared) {
-        facts.add_command(Guessed(file), WEB, &quote(&format!("target/release/{name}")));
-    }
-}
-
-fn pages(folder: &Folder, found: &mut Installers, facts: &Facts) {
-    if folder.first("hugo.toml hugo.yaml").is_some() {
-        found.add_packages("hugo");
-        let address = facts.domains.first().map(|domain| format!(" --baseURL https://{domain}/"));
-        found.setup.push(format!("hugo{}", address.unwrap_or_default()));
-        found.served = Some("public".to_owned());
-    } else if facts.commands.is_empty() && manifest(folder).is_none_or(|it| it == "package.json") {
-        let page =
-            folder.first(PAGES).filter(|page| folder.has_files(page) && found.setup.is_empty());
-        found.served = page.map(|page| Folder::parent(page).to_owned());
     }
 }

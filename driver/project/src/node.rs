@@ -19,7 +19,8 @@ const BUN: &str = "bun install --frozen-lockfile --backend=copyfile";
 const MIGRATIONS: &str =
     "db:migrate:deploy db:deploy migrate:deploy db:migrate migration:run migrate";
 /// The packages whose build leaves a server, and its command.
-const SERVERS: [(&str, &str); 3] = [
+const SERVERS: [(&str, &str); 4] = [
+    ("next", "next start -H 127.0.0.1"),
     ("nuxt", "node .output/server/index.mjs"),
     ("@sveltejs/adapter-node", "node build"),
     ("@astrojs/node", "node dist/server/entry.mjs"),
@@ -40,9 +41,8 @@ pub(super) struct Package {
 }
 
 impl Package {
-    /// Reads the manifest `file` of the project, or of one of its workspaces.
-    pub(super) fn read(folder: &Folder, file: &str, facts: &mut Facts) -> Option<Self> {
-        let manifest = document(folder, folder.first(file)?, facts);
+    pub(super) fn read(folder: &Folder, facts: &mut Facts) -> Option<Self> {
+        let manifest = document(folder, folder.first(MANIFEST)?, facts);
         let lock = folder.first("pnpm-lock.yaml yarn.lock bun.lock bun.lockb");
         let named = manifest["packageManager"].as_str().or(lock).unwrap_or_default();
         let manager = ["pnpm", "yarn", "bun"].into_iter().find(|name| named.starts_with(name));
@@ -117,8 +117,6 @@ impl Package {
         let generator = GENERATORS.iter().find(|(packages, _)| self.uses(packages));
         if let Some(line) = self.server() {
             facts.add_command(Declared(MANIFEST), WEB, &line);
-        } else if let Some(line) = self.member(folder, facts) {
-            facts.add_command(Guessed(MANIFEST), WEB, &line);
         } else if let Some((_, arguments)) = generator {
             found.served = Some((*arguments).to_owned());
         } else if let Some(main) = main.or(folder.first("server.js app.js index.js index.ts")) {
@@ -142,7 +140,7 @@ impl Package {
         }
     }
 
-    pub(super) fn server(&self) -> Option<String> {
+    fn server(&self) -> Option<String> {
         // tidy: reads a project's scripts
         let Some((name, line)) = self.script("start:prod start:production start") else {
             let (_, line) = SERVERS.iter().find(|(package, _)| self.uses(package))?;
@@ -154,21 +152,5 @@ impl Package {
             (false, _) => "",
         };
         Some(format!("{} run {name}{address}", self.manager))
-    }
-
-    /// The command of the workspace that has a server.
-    fn member(&self, folder: &Folder, facts: &mut Facts) -> Option<String> {
-        if self.manifest["workspaces"].is_null() && !folder.has("pnpm-workspace.yaml") {
-            return None;
-        }
-        let mut server =
-            |path| Self::read(folder, path, facts).filter(|it| !it.uses("react-native"))?.server();
-        let servers = folder
-            .named(MANIFEST)
-            .filter_map(|path| Some((Folder::parent(path).to_owned(), server(path)?)));
-        let (folders, lines): (Vec<_>, Vec<_>) = servers.unzip();
-        let chosen = facts.choose_web(&folders)?;
-        let line = &lines[folders.iter().position(|dir| *dir == chosen)?];
-        Some(format!("cd {} && exec {line}", quote(&chosen)))
     }
 }

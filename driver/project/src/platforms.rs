@@ -2,7 +2,7 @@
 //!
 //! These files belong to other tools, so a value of the wrong type counts as missing.
 
-use std::rc::Rc;
+use std::{fmt::Display, rc::Rc};
 
 use serde_json::Value;
 
@@ -111,17 +111,11 @@ fn kamal(file: &Node, facts: &mut Facts) {
     }
 
     for volume in all(file, "volumes").iter().map(Node::text) {
-        let is_usable = |path| !meaning::ends_in(path, "sock") && !path.contains(COMPUTED);
-        match volume.split(':').collect::<Vec<_>>()[..] {
-            [_, path] | [_, path, "rw" | "z" | "Z"] if is_usable(path) => {
-                facts.add_data(basis, path)
-            }
-            _ => facts.warn(
-                KAMAL,
-                format!(
-                    "the mount {volume} is left out; add it to `boot.volumes` or `boot.mounts`"
-                ),
-            ),
+        let path = volume.split(':').nth(1).unwrap_or_default();
+        if path.is_empty() || meaning::ends_in(volume, "sock ro") || path.contains(COMPUTED) {
+            facts.warn(KAMAL, format!("the mount {volume} is left out; if the site needs it, add it to `boot.volumes` or `boot.mounts`"));
+        } else {
+            facts.add_data(basis, path);
         }
     }
 }
@@ -201,35 +195,25 @@ fn unused(node: &Node) -> Vec<String> {
 /// A JSON or TOML file. One that cannot be read gets a warning, and is null.
 pub(crate) fn document(folder: &Folder, file: &str, facts: &mut Facts) -> Value {
     let content = folder.text(file);
-    let parsed = match meaning::ends_in(file, "toml") {
-        _ if content.trim().is_empty() => return Value::Null,
-        true => toml::from_str(&content).map_err(|error| error.message().to_owned()),
-        false => serde_json::from_str(&content).map_err(|error| error.to_string()),
-    };
-    or_warning(parsed, file, facts)
+    match meaning::ends_in(file, "toml") {
+        _ if content.trim().is_empty() => Value::Null,
+        true => toml::from_str(&content).unwrap_or_else(|it| unreadable(file, it.message(), facts)),
+        false => content.parse().unwrap_or_else(|error| unreadable(file, error, facts)),
+    }
 }
 
 /// The same, or YAML with ERB, as a tree that records which keys are read. JSON is YAML too.
 fn tree(folder: &Folder, file: &str, facts: &mut Facts) -> Node {
-    let text = if file == KAMAL {
-        without_ruby(&folder.text(file))
-    } else {
-        document(folder, file, facts).to_string()
-    };
+    let json = (file != KAMAL).then(|| document(folder, file, facts).to_string());
+    let text = json.unwrap_or_else(|| without_ruby(&folder.text(file)));
     let origin = Rc::new(Origin { path: file.into(), ..Origin::default() });
-    let documents = or_warning(yaml::parse(&text, &origin, &mut Budget::default()), file, facts);
-    documents.into_iter().next().unwrap_or_default()
+    let documents = yaml::parse(&text, &origin, &mut Budget::default());
+    documents.unwrap_or_else(|error| unreadable(file, error, facts)).pop().unwrap_or_default()
 }
 
-fn or_warning<T: Default>(
-    read: Result<T, impl std::fmt::Display>,
-    file: &str,
-    facts: &mut Facts,
-) -> T {
-    let warn = |why: &_| {
-        facts.warn(file, format!("nothing was taken from it, because it cannot be read: {why}"))
-    };
-    read.inspect_err(warn).unwrap_or_default()
+fn unreadable<T: Default>(file: &str, why: impl Display, facts: &mut Facts) -> T {
+    facts.warn(file, format!("nothing was taken from it, because it cannot be read: {why}"));
+    T::default()
 }
 
 fn without_ruby(content: &str) -> String {

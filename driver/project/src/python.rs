@@ -27,9 +27,8 @@ pub(crate) fn requirements(folder: &Folder) -> Vec<String> {
         let Some(file) = files.get(next).cloned() else { break };
         for line in folder.text(&file).lines() {
             let flags = ["--requirement", "--constraint", "-r", "-c"];
-            let Some(rest) = flags.iter().find_map(|flag| line.trim().strip_prefix(flag)) else {
-                continue;
-            };
+            let rest = flags.iter().find_map(|flag| line.trim().strip_prefix(flag));
+            let Some(rest) = rest else { continue };
             let name = rest.trim_start_matches([' ', '=']).split(' ').next().unwrap_or_default();
             let path = normalized(&Path::new(&file).with_file_name(name)).display().to_string();
             if folder.has(&path) && !files.contains(&path) {
@@ -115,10 +114,8 @@ fn install(folder: &Folder, manifest: &str, found: &mut Installers, facts: &mut 
     let is_local = |line: &str| starts.iter().any(|start| line.starts_with(start));
     let has_local = |file| ends_in(file, "txt") && folder.text(file).lines().any(is_local);
     let paths = ["{ editable =", "{ directory =", "{ path =", "\"directory\"", "\"path\":"];
-    if command.ends_with('.')
-        || inputs.split(' ').any(has_local)
-        || folder.mentions(manifest, &paths)
-    {
+    let needs_code = command.ends_with('.') || folder.mentions(manifest, &paths);
+    if needs_code || inputs.split(' ').any(has_local) {
         found.inputs.insert(EVERYTHING.to_owned());
     }
 }
@@ -143,9 +140,8 @@ fn server<'a>(folder: &'a Folder, dependencies: &Dependencies) -> Option<(&'a st
     let manage = folder.named("manage.py").next();
     let is_asgi =
         manage.is_none() && dependencies.find("fastapi starlette litestar quart").is_some();
-    let files = || {
-        folder.own_files().filter(|path| ends_in(path, "py") && !has_word(path, "test conftest"))
-    };
+    let is_code = |path: &&str| ends_in(path, "py") && !has_word(path, "test conftest");
+    let files = || folder.own_files().filter(is_code);
     let assigned =
         files().find_map(|path| Some((path, folder.text(path).lines().find_map(application)?)));
     let factory = || files().find(|path| !is_asgi && folder.mentions(path, &["def create_app("]));

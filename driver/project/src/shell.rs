@@ -26,9 +26,9 @@ pub fn own_port(command: &str) -> Option<(u16, Range<usize>)> {
         command.split([' ', '\t', '=', '"', '\'']).filter(|word| !word.is_empty()).collect();
     words.iter().zip(words.iter().skip(1)).find_map(|(before, word)| {
         let address = word.trim_start_matches("tcp://").rsplit_once(':');
-        let address = address.filter(|(host, _)| {
-            ["", "0", "0.0.0.0", "127.0.0.1", "localhost", "[::]"].contains(host)
-        });
+        let is_local =
+            |host| ["", "0", "0.0.0.0", "127.0.0.1", "localhost", "[::]"].contains(&host);
+        let address = address.filter(|(host, _)| is_local(*host));
         let flagged =
             ["-p", "--port", "PORT", "runserver", "http.server"].contains(before).then_some(*word);
         let digits = address.map(|(_, port)| port).or(flagged)?;

@@ -75,13 +75,12 @@ impl Template {
     /// Consumes all of `rest`, or inside a variable (`depth` above 0) up to its closing brace.
     fn parse_part(rest: &mut &str, values: Lookup<'_>, depth: usize) -> Option<Self> {
         let (mut parsed, mut open) = (Self::default(), 0_usize);
+        let starts_variable = |c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{');
         while let Some(c) = rest.chars().next() {
             *rest = &rest[c.len_utf8()..];
             match c {
                 '}' if depth > 0 && open == 0 => return Some(parsed),
-                '$' if rest
-                    .starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{')) =>
-                {
+                '$' if rest.starts_with(starts_variable) => {
                     parsed.variables.push(Self::parse_variable(rest, values, depth)?);
                     parsed.masked.push(MARK);
                     continue;
@@ -172,23 +171,13 @@ impl Template {
         escaped + &text[done..]
     }
 
-    /// Replaces the variables that `chosen` selects with their values.
+    /// Replaces the variables that `chosen` selects with their values, also in defaults.
     #[must_use]
-    pub fn resolve(&self, chosen: impl Fn(&Variable) -> bool) -> Self {
-        let masked =
-            self.render(str::to_owned, |it| if chosen(it) { it.value() } else { MARK.to_string() });
-        let variables = self.variables.iter().filter(|it| !chosen(it)).cloned().collect();
-        Self { masked, variables }
-    }
-
-    /// Like [`Self::resolve`], also for the variables in defaults.
-    #[must_use]
-    pub fn resolve_nested(&self, chosen: &impl Fn(&Variable) -> bool) -> Self {
-        let mut resolved = self.resolve(chosen);
-        for variable in &mut resolved.variables {
-            variable.argument = variable.argument.resolve_nested(chosen);
-        }
-        resolved
+    pub fn resolve(&self, chosen: &impl Fn(&Variable) -> bool) -> Self {
+        let value_or_mark = |it: &Variable| if chosen(it) { it.value() } else { MARK.to_string() };
+        let kept = self.variables.iter().filter(|it| !chosen(it));
+        let kept = kept.map(|it| Variable { argument: it.argument.resolve(chosen), ..it.clone() });
+        Self { masked: self.render(str::to_owned, value_or_mark), variables: kept.collect() }
     }
 
     /// Gives the first variable this default, if it is empty now. Returns its name.
@@ -217,7 +206,7 @@ impl Template {
             bracketed = c == '[' || (bracketed && c != ']');
             c == separator && !bracketed
         });
-        self.regroup(pieces.map(str::to_owned).collect())
+        self.regroup(pieces.map(str::to_owned))
     }
 
     /// Splits into words as Compose splits a command. Returns `None` if a quote is not closed.
@@ -225,16 +214,13 @@ impl Template {
         // `#` starts no comment here, so it is hidden from the splitter.
         const HASH: &str = "\u{10ffff}";
         let words = shell_words::split(&self.masked.replace('#', HASH)).ok()?;
-        Some(self.regroup(words.iter().map(|word| word.replace(HASH, "#")).collect()))
+        Some(self.regroup(words.iter().map(|word| word.replace(HASH, "#"))))
     }
 
-    fn regroup(&self, pieces: Vec<String>) -> Vec<Self> {
-        let mut variables = self.variables.iter().cloned();
-        let piece = |masked: String| Self {
-            variables: variables.by_ref().take(masked.matches(MARK).count()).collect(),
-            masked,
-        };
-        pieces.into_iter().map(piece).collect()
+    fn regroup(&self, pieces: impl Iterator<Item = String>) -> Vec<Self> {
+        let mut rest = self.variables.iter().cloned();
+        let mut take = |text: &str| rest.by_ref().take(text.matches(MARK).count()).collect();
+        pieces.map(|masked| Self { variables: take(&masked), masked }).collect()
     }
 }
 

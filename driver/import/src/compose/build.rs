@@ -64,9 +64,8 @@ impl<'a> Images<'a> {
             names.retain(|name| !all[base].uses.contains(name));
             let mut is_base = false;
             for user in all.iter_mut().filter(|user| user.service.node.key != service.key) {
-                if names.iter().any(|name| user.uses.contains(name))
-                    || user.contexts_of(service).next().is_some()
-                {
+                let is_named = names.iter().any(|name| user.uses.contains(name));
+                if is_named || user.contexts_of(service).next().is_some() {
                     user.bases.push(base);
                     is_base = true;
                 }
@@ -104,11 +103,9 @@ impl<'a> Images<'a> {
         let node = service.node;
         match (self.builder(service), node.get("image")) {
             (Some(Built { shape: Some(shape), .. }), _) => table.set("shape.build", shape.clone()),
-            (Some(built), _) if node.get("build").is_some() => {
-                table.set("shape.image", built.name.clone())
-            }
-            (_, Some(image)) => table.set("shape.image", image.template()),
-            (_, None) => node.fail(format!("the service `{}` needs `image` or `build`", node.key)),
+            (Some(built), _) => table.set("shape.image", built.name.clone()),
+            (None, Some(image)) => table.set("shape.image", image.template()),
+            _ => node.fail(format!("the service `{}` needs `image` or `build`", node.key)),
         }
     }
 
@@ -204,10 +201,9 @@ impl<'a> Built<'a> {
         }
 
         if !is_base && let Some(image) = self.service.node.peek("image") {
-            image.note_as(
-                Rank::Harmless,
-                "the image is named after its id; `tag` in `shape.build` gives it this name too",
-            );
+            let text =
+                "the image is named after its id; `tag` in `shape.build` gives it this name too";
+            image.note_as(Rank::Harmless, text);
         }
         let all = Value::with("context", self.context.clone())
             .and("dockerfile", self.node.setting_of("dockerfile"))
@@ -230,9 +226,8 @@ impl<'a> Built<'a> {
                 options.push(("--build-context", context));
             }
         }
-        for (key, option) in
-            OPTIONS.iter().filter(|(key, _)| !node.peek(key).is_some_and(Node::is_map))
-        {
+        let is_map = |key| node.peek(key).is_some_and(Node::is_map);
+        for (key, option) in OPTIONS.iter().filter(|(key, _)| !is_map(key)) {
             let values = node.one_or_more(key).iter().filter_map(Node::setting);
             options.extend(values.map(|value| (*option, value)));
         }
@@ -271,9 +266,8 @@ impl<'a> Built<'a> {
             words.push("-f -".to_owned());
         } else if let Some(file) = self.node.setting_of("dockerfile") {
             // Compose looks for the Dockerfile in the context, and `docker` in the current directory.
-            let is_whole = is_remote(&value)
-                || file.value().starts_with('/')
-                || context.as_literal() == Some(".");
+            let is_here = context.as_literal() == Some(".");
+            let is_whole = is_here || is_remote(&value) || file.value().starts_with('/');
             let within = word(&context.edit(|path| format!("{}/", path.trim_end_matches('/'))));
             words.push(format!("-f {}{}", if is_whole { "" } else { &within }, word(&file)));
         }

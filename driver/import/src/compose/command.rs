@@ -57,9 +57,8 @@ fn command(node: &Node) -> Value {
         !is_word
             && (!it.value().is_empty() || words.iter().any(|word| word.as_variable() == Some(it)))
     };
-    let line = node.fill_some(&line, |it| {
-        !is_same && changes_words(it) && !is_credential(&it.name) && !it.operator.ends_with('?')
-    });
+    let may_fill = |it: &Variable| !is_credential(&it.name) && !it.operator.ends_with('?');
+    let line = node.fill_some(&line, |it| !is_same && changes_words(it) && may_fill(it));
 
     let Some(words) = line.words() else {
         node.fail(format!("a variable in `{}` has an unclosed quote", node.key));
@@ -84,23 +83,22 @@ fn healthcheck(check: &Node) -> Value {
         return "none".into();
     }
 
-    let mut all = Value::Absent;
-    match (kind.as_deref(), test) {
-        (None, _) => all = all.and("command", test.first().map(argument)),
-        (Some("CMD"), [_, words @ ..]) => {
-            all = all.and("command", Value::list(words.iter().map(argument)))
-        }
+    let command = match (kind.as_deref(), test) {
+        (None, _) => test.first().map(argument).into(),
+        (Some("CMD"), [_, words @ ..]) => Value::list(words.iter().map(argument)),
         (Some("CMD-SHELL"), [_, script, ignored @ ..]) => {
             for item in ignored {
                 item.skip("the shell runs only the first string after CMD-SHELL");
             }
-            all = all.and("command", argument(script));
+            argument(script).into()
         }
-        _ => check
-            .require("test")
-            .fail("`test` must be NONE, or CMD or CMD-SHELL followed by a command"),
-    }
+        _ => {
+            test[0].fail("`test` must be NONE, or CMD or CMD-SHELL followed by a command");
+            Value::Absent
+        }
+    };
 
+    let mut all = Value::with("command", command);
     for key in ["interval", "timeout", "retries", "start_period"] {
         // To the engine, zero means the default.
         let value = check.setting_of(key).map(|value| value.written());

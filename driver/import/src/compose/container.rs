@@ -8,9 +8,8 @@ const MIB: u64 = 1 << 20;
 
 /// Writes the keys of `shape` other than the image.
 pub(super) fn shape(service: &Node, table: &mut Table) {
-    let limit = |key, old| {
-        service.get_at(&["deploy", "resources", "limits", key]).or_else(|| service.get(old))
-    };
+    let limits = service.get_at(&["deploy", "resources", "limits"]).map(Node::as_map);
+    let limit = |key, old| limits.and_then(|all| all.get(key)).or_else(|| service.get(old));
     table.set("shape.platform", service.setting_of("platform"));
     table.set("shape.cpus", limit("cpus", "cpus").and_then(cpus));
     table.set("shape.memory", limit("memory", "mem_limit").and_then(size));
@@ -179,10 +178,8 @@ fn device(item: &Node) -> Option<String> {
 fn extra_host(item: &Node) -> Option<Template> {
     let host = item.template().edit(|text| text.replacen('=', ":", 1).replace(['[', ']'], ""));
     let value = host.value();
-    if value
-        .split_once([':', '='])
-        .is_none_or(|(name, address)| name.is_empty() || address.is_empty())
-    {
+    let (name, address) = value.split_once([':', '=']).unwrap_or_default();
+    if name.is_empty() || address.is_empty() {
         item.skip("its name or address is empty");
         return None;
     }

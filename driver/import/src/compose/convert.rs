@@ -1,6 +1,6 @@
 //! Converts a project, one service at a time.
 
-use std::{collections::BTreeMap, path::Path};
+use std::path::Path;
 
 use driver_project::{
     outcome::{ImportError, Note, Rank, Result},
@@ -18,24 +18,9 @@ use crate::{
     site::Target,
 };
 
-/// The part of a site that gets its requests. It is empty for any other file.
-#[derive(Default)]
-pub(crate) struct Front {
-    /// The service that gets the domain.
-    pub(super) service: Option<String>,
-    /// That service and the applications to which it passes requests, each with its port if that speaks HTTP.
-    pub(super) ports: BTreeMap<String, Option<u16>>,
-    /// The volumes that would hide a new image's files, each with the service that has that image.
-    pub(super) built_volumes: BTreeMap<String, String>,
-}
-
-pub(crate) fn write(
-    root: &Node,
-    directory: &Path,
-    target: Target<'_>,
-    front: &Front,
-) -> Result<Imported> {
+pub(crate) fn write(root: &Node, directory: &Path, target: Target<'_>) -> Result<Imported> {
     let site = target.site;
+    let front = site.map(|site| site.front.clone()).unwrap_or_default();
     let remote = site.filter(|site| site.has_hosts());
     let project = &Project::read(root, directory, target);
     let mut dependencies = lifecycle::Dependencies::read(project);
@@ -44,7 +29,7 @@ pub(crate) fn write(
     let images = Images::read(project);
     let mut mounts = mounts::read(project);
     if remote.is_some() {
-        host_mounts::replace(project, &images, &volumes, &mut mounts);
+        host_mounts::replace(project, &images, &mut mounts);
     }
 
     let mut imported = Imported::default();
@@ -58,10 +43,8 @@ pub(crate) fn write(
         if let Some(site) = remote {
             site.place(&mut table);
             // Names resolve within one host.
-            table.set(
-                "placement.require.host",
-                site.first_host().filter(|_| site.has_several_hosts()),
-            );
+            let only_host = site.first_host().filter(|_| site.has_several_hosts());
+            table.set("placement.require.host", only_host);
         }
         table.set("count", service.count.clone());
         table.set("kind", is_job.then_some("job"));
@@ -99,7 +82,7 @@ pub(crate) fn write(
     }
 
     let mut resources = site.map(|site| site.tables(&[].into(), true)).unwrap_or_default();
-    resources.extend(volumes.tables(project, &front.built_volumes));
+    resources.extend(volumes.tables(project));
     resources.extend(networks.tables());
     let web = front.service.as_ref().and_then(|name| project.find(name));
     groups.extend(site.zip(web).map(|(site, web)| site.service(&web.group, None)));
@@ -138,19 +121,14 @@ fn env_files(project: &Project<'_>) -> Vec<Value> {
 
 /// `without_policy` has the groups that Compose would not restart, and Levelhead does.
 fn notes(root: &Node, without_policy: &[&str]) -> Vec<Note> {
-    let unset = Vec::from_iter(root.origin.variables.unset.take()).join(", ");
-    let lists = [
-        (
-            Rank::Harmless,
-            "without `restart`, these are still restarted when they fail",
-            without_policy.join(", "),
-        ),
-        (Rank::Action, "these variables are not set in `.env` or the environment", unset),
-    ];
-
     let mut notes = report::notes(root);
-    for (rank, text, names) in lists.into_iter().filter(|(.., names)| !names.is_empty()) {
-        notes.push(Note::general(&root.origin.path, format!("{text}: {names}")).ranked(rank));
-    }
+    let mut add = |rank, text: &str, names: String| {
+        let note = Note::general(&root.origin.path, format!("{text}: {names}")).ranked(rank);
+        notes.extend((!names.is_empty()).then_some(note));
+    };
+    let restarted = "without `restart`, these are still restarted when they fail";
+    add(Rank::Harmless, restarted, without_policy.join(", "));
+    let unset = Vec::from_iter(root.origin.variables.unset.take()).join(", ");
+    add(Rank::Action, "these variables are not set in `.env` or the environment", unset);
     notes
 }

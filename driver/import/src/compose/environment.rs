@@ -50,11 +50,10 @@ pub(super) fn write(project: &Project<'_>, service: &Node, table: &mut Table) {
 
         // A secret cannot be optional, be empty or have a default. Such a credential stays in
         // `env`, which stores it as a reference too.
+        let is_secret = |it: &str| is_credential(it) || variables.secrets.borrow().contains(it);
         if let Some(used) = value.as_variable()
             && (used.is_required() || (used.has_no_default() && !used.value().is_empty()))
-            && (is_credential(&name)
-                || is_credential(&used.name)
-                || variables.secrets.borrow().contains(&used.name))
+            && (is_credential(&name) || is_secret(&used.name))
         {
             secret_env = secret_env.and(&name, format!("env:{}", used.name));
         } else {
@@ -82,15 +81,8 @@ fn env_file(project: &Project<'_>, service: &Node, item: &Node) -> Option<Value>
         let is_own = name == PROJECT_NAME
             || service.peek_at(&["environment", name]).is_some_and(Node::is_text);
         if project.variables.get(name).is_none() && is_own {
-            node.note_as(
-                Rank::Action,
-                format!("the file uses {name}, which it can no longer see; set it in `.env`"),
-            );
-        } else if project.variables.included.borrow().iter().any(|(_, all)| all.contains_key(name))
-        {
-            node.note(format!(
-                "the file uses {name}, which it may now get from an included project"
-            ));
+            let message = format!("the file can no longer see {name}; set it in `.env`");
+            node.note_as(Rank::Action, message);
         }
     }
     Some(Value::env_file(&path.written(), is_required && found.exists(), format))

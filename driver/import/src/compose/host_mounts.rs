@@ -12,7 +12,7 @@ use driver_project::{
     Folder,
     dockerfile::Dockerfile,
     env_files::is_database_file,
-    meaning::{base_name, has_word, is_one_of},
+    meaning::{base_name, ends_in, has_word, is_one_of},
     outcome::Rank,
     template::Template,
 };
@@ -22,7 +22,7 @@ use reconciler_core::tree::CollectTree as _;
 
 use super::{
     build::Images,
-    mounts::{self, Mount, Mounts, ONE_FILE, Source, Volumes},
+    mounts::{self, Mount, Mounts, ONE_FILE, Source},
     project::Project,
 };
 use crate::names;
@@ -32,18 +32,21 @@ const FILES_MAX: usize = 64;
 /// A folder with such a name holds data even if samples are committed in it.
 const DATA_NAMES: &str = "data log logs media storage uploads";
 
+// What became of a mount.
+const CODE: &str =
+    "is taken for code, which comes from the image; `up` lists any files that nodes write there";
+const MISSING: &str = "is not mounted: it is missing, too large or outside the project; put it on the host and write its absolute path in `boot.mounts`, or COPY it in a Dockerfile";
+const SETTINGS: &str = "is taken for settings, which each deploy sends without untracked secrets; if the program writes there, give it a volume in `boot.volumes`";
+const PLACEHOLDER: &str = "is not mounted: it is empty; if the program writes to it, add it to `boot.volumes` with `:file`";
+
 /// Replaces the mounts of local paths in `all`, which has those of each service.
-pub(super) fn replace(
-    project: &Project<'_>,
-    images: &Images<'_>,
-    declared: &Volumes,
-    all: &mut [Mounts<'_>],
-) {
+pub(super) fn replace(project: &Project<'_>, images: &Images<'_>, all: &mut [Mounts<'_>]) {
     let folder = Folder::open(project.directory, project.target.tracked);
     let mut mover = Mover { project, folder, volumes: BTreeMap::new() };
     let data = all.iter().flat_map(|mounts| &mounts.list).filter_map(|mount| mover.data(mount));
     let data: BTreeSet<_> = data.collect_tree();
-    let taken: Vec<_> = declared.names.iter().flat_map(|(key, name)| [&**key, name]).collect();
+    let declared = mounts::Volumes::new(project).names;
+    let taken: Vec<_> = declared.iter().flat_map(|(key, name)| [&**key, name]).collect();
     mover.volumes = names::assign(&data, &taken);
 
     for (service, mounts) in project.services.iter().zip(all) {
@@ -76,13 +79,9 @@ impl Mover<'_> {
         let mut path = normalized(Path::new(&written.value()));
         // `$PWD/data` and `$HOME/data` are paths of this machine too.
         if let Some(variable) = written.variables().first().filter(|_| path.is_absolute()) {
-            path = match path.strip_prefix(absolute_path(self.project.directory)) {
-                Ok(within) => within.to_owned(),
-                Err(_) if variable.name == "HOME" => {
-                    Path::new("~").join(path.strip_prefix(variable.value()).ok()?)
-                }
-                Err(_) => return None,
-            };
+            let home = path.strip_prefix(variable.value()).ok().filter(|_| variable.name == "HOME");
+            let within = path.strip_prefix(absolute_path(self.project.directory)).ok();
+            path = within.map(Path::to_owned).or(home.map(|rest| Path::new("~").join(rest)))?;
         }
         path.is_relative().then(|| path.display().to_string())
     }
@@ -136,8 +135,7 @@ impl Mover<'_> {
         let item = mount.item;
         let target = mount.path.value();
         // Such a volume only keeps a mount of the code from hiding the image's packages.
-        let has_packages =
-            build.is_some() && is_one_of(base_name(&target), ".venv node_modules vendor");
+        let has_packages = build.is_some() && ends_in(&target, "venv modules vendor");
         if matches!(mount.source, Source::Anonymous) && has_packages {
             item.note_as(Rank::Harmless, "not needed, because the image has the packages");
             return false;
@@ -153,42 +151,26 @@ impl Mover<'_> {
         let entries = if is_outside { Vec::new() } else { self.entries(&source) };
 
         if let Some(name) = self.volumes.get(&source) {
-            note(
-                Rank::Guess,
-                &format!(
-                    "is taken for data, and becomes the volume `{name}`; copy any files that it needs with `levelhead cp`"
-                ),
+            let text = format!(
+                "is taken for data, and becomes the volume `{name}`; copy any files that it needs with `levelhead cp`"
             );
+            note(Rank::Guess, &text);
             mount.source = Source::Volume(name.clone());
             mount.options = Vec::from_iter(self.is_file(&source).then(|| ONE_FILE.to_owned()));
             return true;
         } else if is_placeholder && !mount.read_only {
-            note(
-                Rank::Action,
-                &format!(
-                    "is not mounted: it is empty; if the program writes to it, add `\"NAME:{target}:file\"` to `boot.volumes`"
-                ),
-            );
+            note(Rank::Action, PLACEHOLDER);
         } else if path.is_file() && looks_secret(&path) && !is_outside {
             note(Rank::Difference, "is sent as a secret, in `boot.secret_files`");
             moved.secrets.insert(target, mounts::secret_file(self.project, &shown, item));
         } else if !target.starts_with("/etc/")
             && build.is_some_and(|own| self.is_code(&source, own))
         {
-            note(
-                Rank::Guess,
-                "is taken for code, which comes from the image; `up` lists any files that nodes write there",
-            );
+            note(Rank::Guess, CODE);
         } else if entries.is_empty() || moved.files.len() + entries.len() > FILES_MAX {
-            note(
-                Rank::Action,
-                "is not mounted: it is missing, too large or outside the project; put it on the host and write its absolute path in `boot.mounts`, or COPY it in a Dockerfile",
-            );
+            note(Rank::Action, MISSING);
         } else {
-            note(
-                Rank::Guess,
-                "is taken for settings, which each deploy sends without untracked secrets; if the program writes there, give it a volume in `boot.volumes`",
-            );
+            note(Rank::Guess, SETTINGS);
             moved.files.extend(entries);
             mount.source = Source::Bind(shown);
             return true;
@@ -211,9 +193,8 @@ impl Mover<'_> {
         for child in children.iter().filter_map(|child| child.to_str()) {
             let is_secret = looks_secret(child.as_ref()) && !self.folder.is_tracked(child);
             // A listed link would be followed, perhaps out of the project.
-            let is_left_out = is_secret
-                || self.volumes.contains_key(child)
-                || self.folder.dir.join(child).is_symlink();
+            let is_link = self.path(child).is_symlink();
+            let is_left_out = is_secret || is_link || self.volumes.contains_key(child);
             if !is_left_out && self.folder.has_files(child) {
                 entries.extend(self.entries(child));
             }

@@ -35,9 +35,8 @@ impl<'a> Dependencies<'a> {
 
             let mut after = BTreeMap::new();
             after.extend(implied.map(|other| (other.group.as_str(), STARTED)));
-            after.extend(
-                node.entries_of("depends_on").iter().filter_map(|entry| dependency(project, entry)),
-            );
+            let declared = node.entries_of("depends_on").iter();
+            after.extend(declared.filter_map(|entry| dependency(project, entry)));
             all.jobs.extend(after.keys().filter(|group| after[*group] == COMPLETED));
             all.after.insert(&service.group, Value::table(after));
 
@@ -90,10 +89,8 @@ pub(super) fn write_policy(service: &Node, is_job: bool, table: &mut Table) -> b
         let limit = Duration::from_millis(Timeouts::default().cancel.get());
         let long = parse_duration(&grace.value()).filter(|grace| *grace >= limit);
         table.set("boot.stop_grace", grace);
-        table.set(
-            "policy.timeouts.cancel",
-            long.map(|grace| format!("{}s", (grace + limit).as_secs())),
-        );
+        let cancel = long.map(|grace| format!("{}s", (grace + limit).as_secs()));
+        table.set("policy.timeouts.cancel", cancel);
     }
 
     let field = |key| service.get_at(&["deploy", "restart_policy", key]);
@@ -118,10 +115,8 @@ pub(super) fn write_policy(service: &Node, is_job: bool, table: &mut Table) -> b
         if is_job && when.is_none() {
             node.skip("another service waits for this one to complete, so it is a job");
         } else if !is_job && when.is_some() {
-            node.note_as(
-                Rank::Harmless,
-                "once it has exited with 0, `levelhead restart` runs it again, but `up` does not",
-            );
+            let text = "once it has exited with 0, `levelhead restart` runs it again, but not `up`";
+            node.note_as(Rank::Harmless, text);
         }
     }
     table.set("policy.restart.when", when.filter(|when| !is_job || *when == "never"));

@@ -86,9 +86,7 @@ impl Loader<'_> {
             let paths = if paths.is_list() { paths.items() } else { std::slice::from_ref(paths) };
             let Some(first) = paths.first() else { continue };
             if depth >= CHAIN_MAX {
-                return Err(
-                    first.error(format!("`include` has a cycle, or more than {CHAIN_MAX} levels"))
-                );
+                first.fail(format!("`include` has a cycle, or more than {CHAIN_MAX} levels"));
             }
             let origin = self.included_origin(item, first)?;
             for path in paths {
@@ -105,10 +103,9 @@ impl Loader<'_> {
         origin.base = item.get("project_directory").map_or_else(|| folder_of(first), relative);
 
         let mut files: Vec<_> = item.one_or_more("env_file").iter().map(relative).collect();
-        if item.get("env_file").is_none()
-            && self.directory.join(&origin.base).join(".env").is_file()
-        {
-            files.push(origin.base.join(".env"));
+        let usual = origin.base.join(".env");
+        if item.get("env_file").is_none() && self.directory.join(&usual).is_file() {
+            files.push(usual);
         }
         // An outer project takes precedence, and among the files of one project a later one does.
         for file in files {

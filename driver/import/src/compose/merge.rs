@@ -14,6 +14,8 @@ use reconciler_core::tree::CollectTree as _;
 
 /// The keys whose mappings have the user's own names as keys, and may be written as lists.
 const PAIRS: &str = "environment labels annotations sysctls args";
+/// The keys whose lists may be written as one text.
+const LISTS: &str = "env_file label_file dns dns_opt dns_search tmpfs";
 
 /// Rewrites the short forms in a service, so that each key has only one form.
 pub(super) fn expand_short_forms(service: &mut Node) {
@@ -31,9 +33,7 @@ pub(super) fn expand_short_forms(service: &mut Node) {
                 }
             }
             "extra_hosts" if entry.is_map() => hosts_to_list(entry),
-            "env_file" | "label_file" | "dns" | "dns_opt" | "dns_search" | "tmpfs"
-                if entry.is_text() =>
-            {
+            key if is_one_of(key, LISTS) && entry.is_text() => {
                 entry.content = Content::List(vec![entry.sibling("", content)]);
             }
             "extends" if entry.is_text() => entry.put(&["service"], content),
@@ -61,10 +61,8 @@ fn list_to_map(node: &mut Node) {
     let mut seen = BTreeSet::new();
     for item in items.iter().rev() {
         if !item.is_text() {
-            item.fail(format!(
-                "an item of `{}` must be a string; a colon and a space need quotes",
-                node.key
-            ));
+            let hint = "a colon and a space need quotes";
+            item.fail(format!("an item of `{}` must be a string; {hint}", node.key));
         }
 
         let text = item.text_at(&[]);

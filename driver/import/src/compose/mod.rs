@@ -21,6 +21,6 @@ mod production;
 mod project;
 mod report;
 
-pub(super) use convert::{Front, write};
+pub(super) use convert::write;
 pub(super) use load::{listed_files, load};
 pub(super) use production::{Stack, backing};

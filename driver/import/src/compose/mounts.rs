@@ -16,6 +16,7 @@ use super::{
 use crate::{
     document::{Table, Value},
     names,
+    site::Site,
 };
 
 /// The longest chain of `volumes_from`.
@@ -190,15 +191,12 @@ impl Volumes {
         table.set("boot.mounts", Value::list(others));
     }
 
-    /// The `[volume]` tables of the volumes in use. `built` names the service whose image fills a volume.
-    pub(super) fn tables(
-        &self,
-        project: &Project<'_>,
-        built: &BTreeMap<String, String>,
-    ) -> Vec<Table> {
+    /// The `[volume]` tables of the volumes in use.
+    pub(super) fn tables(&self, project: &Project<'_>) -> Vec<Table> {
+        let site = project.target.site;
         let mut tables = Vec::new();
         for (key, writers) in &self.writers {
-            let builder = built.get(key).and_then(|service| project.find(service));
+            let builder = site.and_then(|site| project.find(site.front.built_volumes.get(key)?));
             let mut table = Table::new("volume", &self.name(key));
             table.set("access", (*writers > 1).then_some("shared"));
             table.set("files_from", builder.map(|service| &service.group));
@@ -211,7 +209,7 @@ impl Volumes {
                     driver.skip("create the volume with `docker`, then declare it with `external = true` and its `name`");
                 }
             }
-            tables.push(table.with("host", project.target.site.and_then(|site| site.first_host())));
+            tables.push(table.with("host", site.and_then(Site::first_host)));
         }
         tables
     }
@@ -242,10 +240,11 @@ fn volumes_of<'a>(
             item.note(
                 "only named volumes and bind mounts are shared; give any other volume a name",
             );
-            let mut shared = volumes_of(project, other, known, depth + 1);
-            shared.retain(|mount| matches!(mount.source, Source::Volume(_) | Source::Bind(_)));
-            shared.iter_mut().for_each(|mount| mount.read_only |= text.ends_with(":ro"));
-            all.append(&mut shared);
+            let shared = volumes_of(project, other, known, depth + 1).into_iter();
+            let shared =
+                shared.filter(|it| matches!(it.source, Source::Volume(_) | Source::Bind(_)));
+            let is_read_only = text.ends_with(":ro");
+            all.extend(shared.map(|it| Mount { read_only: it.read_only || is_read_only, ..it }));
             keep_last_per_path(&mut all);
         }
     }
@@ -396,21 +395,17 @@ fn checked<'a>(source: Source, path: &Template, given: &str, item: &'a Node) -> 
         return None;
     }
 
-    let mut read_only = false;
+    let read_only = given.split(',').any(|it| it == "ro") && !matches!(source, Source::Anonymous);
     let mut options = Vec::new();
     for option in given.split(',').filter(|option| !matches!(*option, "rw" | "")) {
-        match (&source, option) {
-            (Source::Anonymous, "ro") => {
-                item.note("`read_only` is not imported: a volume without a name is always writable")
-            }
-            (_, "ro") => read_only = true,
-            (Source::Bind(_), _) if is_one_of(option, BIND_OPTIONS) => {
-                options.push(option.to_owned())
-            }
-            (Source::Tmpfs(_), _) | (Source::Volume(_), ONE_FILE) => {
-                options.push(option.to_owned())
-            }
-            _ => item.note(format!("the option `{option}` is not imported")),
+        let is_of_bind = matches!(source, Source::Bind(_)) && is_one_of(option, BIND_OPTIONS);
+        if option == "ro" && read_only {
+            continue;
+        }
+        if is_of_bind || matches!(source, Source::Tmpfs(_)) || option == ONE_FILE {
+            options.push(option.to_owned());
+        } else {
+            item.note(format!("the option `{option}` is not imported"));
         }
     }
     let path =

@@ -217,12 +217,11 @@ pub(super) fn volume_name(project: &Project<'_>, volume: &Node) -> Option<Templa
 
 fn settings(network: &Node, table: &mut Table) {
     table.set("internal", network.flag_of("internal").filter(|on| *on));
-    match network.text_at(&["driver"]) {
-        "overlay" => {
-            network.require("driver").skip("a run is on one engine, so the network is a bridge")
-        }
-        "bridge" => network.require("driver").accept(),
-        _ => table.set("driver", network.setting_of("driver")),
+    let driver = network.setting_of("driver");
+    if network.text_at(&["driver"]) == "overlay" {
+        network.require("driver").skip("a run is on one engine, so the network is a bridge");
+    } else {
+        table.set("driver", driver.filter(|name| name.as_literal() != Some("bridge")));
     }
 
     let Some(ipam) = network.get("ipam").map(Node::as_map) else { return };

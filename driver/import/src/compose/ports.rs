@@ -44,9 +44,8 @@ pub(super) fn write(project: &Project<'_>, service: &Service<'_>, table: &mut Ta
         let is_shared = service.is_replicated && port.host != Template::default();
         if is_shared && port.protocol == "tcp" {
             let further = names::valid(&format!("{}-{name}", service.group));
-            let further = names::unused(&further, |own| {
-                project.services.iter().any(|other| other.group == own)
-            });
+            let is_group = |own: &str| project.services.iter().any(|other| other.group == own);
+            let further = names::unused(&further, is_group);
             let is_first = services.is_empty();
             let listener = Table::new("service", if is_first { &service.group } else { &further })
                 .with("group", (!is_first).then_some(&service.group))
@@ -71,9 +70,8 @@ pub(super) fn write(project: &Project<'_>, service: &Service<'_>, table: &mut Ta
 /// The single ports of a service, each with the item that declares it.
 fn read(service: &Node) -> Vec<(&Node, Port)> {
     let mut ports: Vec<(&Node, Port)> = Vec::new();
-    if let ("host" | "none", Some(list)) =
-        (&*service.fixed_of("network_mode"), service.get("ports"))
-    {
+    let mode = service.fixed_of("network_mode");
+    if let ("host" | "none", Some(list)) = (mode.as_str(), service.get("ports")) {
         list.skip("no port can be published with this `network_mode`");
         return ports;
     }

@@ -57,10 +57,8 @@ impl Application<'_> {
         }
         if site.has_domains() && facts.command(WEB).is_none() {
             let message = "Procfile has no `web` process to serve the domain";
-            return Err(ImportError::hinted(
-                message,
-                "name that process `web`, or leave out --domain",
-            ));
+            let hint = "name that process `web`, or leave out --domain";
+            return Err(ImportError::hinted(message, hint));
         }
 
         // The variables of a database are written with its group.
@@ -71,8 +69,8 @@ impl Application<'_> {
         }
         let mut env = Variables::new();
         let mounts = self.mounts(facts, &mut env);
-        if mounts.is_empty() && !is_static && !facts.has_server() {
-            facts.guess(WEB, check::DATA, "it keeps nothing in files");
+        if mounts.is_empty() && !is_static && !facts.has_server() && !facts.has_unplaced_data {
+            facts.guess(WEB, check::DATA, "it needs no volume");
         }
 
         let env_files = Value::list([".env", &facts.secrets_file].map(Value::optional_file));
@@ -179,7 +177,7 @@ impl Application<'_> {
         }
 
         facts.secrets.retain(|name, _| !env.contains_key(name));
-        template.set_each("boot.env", env);
+        template.set_env(env);
         for (name, kind) in &facts.secrets {
             let reference = match kind {
                 Secret::Optional => continue,
@@ -233,16 +231,14 @@ impl Application<'_> {
             }
             Code::Source(found) if line.is_empty() => {
                 let arguments = command::escaped(found.served.as_deref().unwrap_or_default());
-                group.set(
-                    "boot.command",
-                    format!("{{levelhead}} serve-files {arguments} --port {{port}}"),
-                );
+                let line = format!("{{levelhead}} serve-files {arguments} --port {{port}}");
+                group.set("boot.command", line);
             }
             Code::Source(_) => self.write_process(group, name, line, facts),
         }
         let is_set = |name| facts.env.contains_key(name) || facts.secrets.contains_key(name);
         let passed = command::passed_variables(line);
-        group.set_each("boot.env", passed.iter().filter(|(name, _)| !is_set(name)).cloned());
+        group.set_env(passed.iter().filter(|(name, _)| !is_set(name)).cloned());
     }
 
     fn write_process(&self, group: &mut Table, name: &str, line: &str, facts: &Facts) {
@@ -306,14 +302,9 @@ fn write_build(template: &mut Table, file: &Dockerfile, facts: &Facts) -> Build 
         args.insert(name.clone(), Value::Text(command::escaped(value)));
     }
 
-    if file.name().is_none() && file.target.is_none() && args.is_empty() {
-        template.set("shape.build", &file.context);
-    } else {
-        template.set("shape.build.context", &file.context);
-        template.set("shape.build.dockerfile", file.name());
-        template.set("shape.build.target", file.target.clone());
-        template.set_each("shape.build.args", args);
-    }
+    let build = Value::with("context", &file.context).and("dockerfile", file.name());
+    let build = build.and("target", file.target.clone()).and("args", Value::table(args));
+    template.set("shape.build", build.or_only_entry());
     Build { context: file.context.clone(), dockerfile: file.name(), ..Build::default() }
 }
 

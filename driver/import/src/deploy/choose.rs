@@ -36,9 +36,8 @@ pub(crate) fn start(
     let facts = &mut Facts::new(folder, &site.domains, &site.choices, &site.secrets_file);
     let platforms = Platforms::read(folder, facts);
     let mut from = named(folder, &site.choices.from)?;
-    let stack = Stack::find(folder, inputs);
     if from.is_empty() {
-        from = choose(folder, &platforms, stack.as_ref().map_err(Clone::clone)?.as_ref(), facts);
+        from = choose(folder, inputs, facts)?;
     }
 
     let first = from[0].as_str();
@@ -55,7 +54,7 @@ pub(crate) fn start(
     platforms.add_facts(facts);
     platforms::heroku(folder, facts);
     // With --from, a Compose file that is not valid is of no concern.
-    if let Ok(Some(stack)) = stack {
+    if let Ok(Some(stack)) = Stack::find(folder, inputs) {
         stack.add_facts(folder, image.as_ref(), facts);
     }
     let source = if is_folder { first } else { Folder::parent(first) };
@@ -93,32 +92,29 @@ fn named(folder: &Folder, given: &[String]) -> Result<Vec<String>> {
 }
 
 /// The paths that take the place of --from. There is at least one.
-fn choose(
-    folder: &Folder,
-    platforms: &Platforms,
-    stack: Option<&Stack>,
-    facts: &mut Facts,
-) -> Vec<String> {
+fn choose(folder: &Folder, inputs: &Inputs, facts: &mut Facts) -> Result<Vec<String>> {
+    let platforms = Platforms::read(folder, &mut Facts::default());
     let dockerfiles = match platforms.dockerfile() {
         Some(path) => vec![Dockerfile::read(folder, path.trim_start_matches('/'))],
         None => Dockerfile::best(folder),
     };
     let sources = source_folders(folder);
-
     let has_image = !dockerfiles.is_empty();
     let can_build = has_image || (!sources.is_empty() && languages::unsupported(folder).is_none());
-    if let Some(stack) = stack
-        && (stack.files.iter().any(|file| has_word(file, meaning::PRODUCTION))
-            || !((platforms.exists() && has_image)
-                || stack.own(folder, dockerfiles.first()).is_empty())
-            || (!can_build && (sources.is_empty() || stack.runs_published_image())))
-    {
-        return stack.files.clone();
+
+    if let Some(stack) = Stack::find(folder, inputs)? {
+        let is_for_production = stack.files.iter().any(|file| has_word(file, meaning::PRODUCTION));
+        let has_project = !stack.own(folder, dockerfiles.first()).is_empty();
+        let is_overruled = platforms.exists() && has_image;
+        let is_only_way = !can_build && (sources.is_empty() || stack.runs_published_image());
+        if is_for_production || (has_project && !is_overruled) || is_only_way {
+            return Ok(stack.files);
+        }
     }
 
-    let options =
-        if has_image { dockerfiles.into_iter().map(|file| file.path).collect() } else { sources };
-    vec![facts.choose(Question::From, &options).unwrap_or(".".to_owned())]
+    let paths = dockerfiles.into_iter().map(|file| file.path).collect();
+    let first = facts.choose(Question::From, &if has_image { paths } else { sources });
+    Ok(vec![first.unwrap_or(".".to_owned())])
 }
 
 /// The top folder if it has the application. Otherwise the subfolders with a manifest, servers first.
@@ -154,6 +150,13 @@ fn of_dockerfile(
     facts: &mut Facts,
 ) -> Result<Code> {
     facts.took(&file.path, "the build");
+    if file.path.contains('/') && facts.choices.from.is_empty() && !platforms.exists() {
+        facts.guess(
+            &file.path,
+            "check that it needs no earlier build step",
+            "it is for production",
+        );
+    }
     if let Some(stage) = platforms.target() {
         file.target = Some(stage.to_owned());
     } else if let Some(stage) = &file.target {
@@ -173,11 +176,8 @@ fn of_dockerfile(
         let is_usable = stage.has_command() && !meaning::is_for_development(&start);
         read_procfile(folder, if is_usable { "web console" } else { "console" }, facts)?;
     }
-    if !stage.has_command()
-        && has_word(&stage.base, "node bun")
-        && let Some(line) = languages::start_script(folder, facts)
-    {
-        facts.add_command(Guessed("package.json"), WEB, &line);
+    if !stage.has_command() && facts.command(WEB).is_none() && has_word(&stage.base, "node bun") {
+        facts.add_command(Guessed(&file.path), WEB, "npm start");
     }
     if meaning::is_for_development(facts.command(WEB).unwrap_or(&start)) {
         let message = "its command is for development; set `boot.command` before you deploy";

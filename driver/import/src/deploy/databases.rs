@@ -65,10 +65,8 @@ pub(super) fn add(mut imported: Imported, facts: &mut Facts) -> Result<Imported>
         } else if let Some(kind) = clash {
             let message =
                 format!("the file has a {kind} `{name}`, whose data would not know a new password");
-            return Err(ImportError::hinted(
-                message,
-                "rename or remove it, and repeat the command",
-            ));
+            let hint = "rename or remove it, and repeat the command";
+            return Err(ImportError::hinted(message, hint));
         } else {
             imported.text = file.clone().with(engine, facts);
         }
@@ -98,18 +96,13 @@ impl File {
 
         // Names resolve among the containers of one host.
         let first = hosts.first().map(|(host, _)| host.as_str());
-        let is_on_first =
-            |it: &String| hosts.len() == 1 || self.text_of(it, "placement.require.host") == first;
+        let host_of = |group| self.text_of(group, "placement.require.host");
+        let is_together = hosts.len() == 1 || clients.iter().all(|group| host_of(group) == first);
         let has_names = self.get(&["provider", &provider, "service_names"]).and_then(Item::as_bool);
-        let by_name = has_names == Some(true)
-            && containers == clients.len()
-            && clients.iter().all(is_on_first);
-        let part = |part: &str| format!("{{service:{name}{part}}}");
-        let address = if by_name {
-            [format!("{name}:{port}"), name.to_owned(), port.to_string()]
-        } else {
-            ["", ".host", ".port"].map(part)
-        };
+        let by_name = has_names == Some(true) && containers == clients.len() && is_together;
+        let through = |key: &str| format!("{{service:{name}{key}}}");
+        let direct = [format!("{name}:{port}"), name.to_owned(), port.to_string()];
+        let address = if by_name { direct } else { ["", ".host", ".port"].map(through) };
         let variables =
             templates::client_variables(engine, facts, &address, &format!("${{{password}}}"));
         self.connect(&clients, name, &variables, facts);

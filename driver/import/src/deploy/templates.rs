@@ -92,10 +92,10 @@ pub(super) fn client_variables(
     let may_be_file =
         |name: &str| facts.sqlite.contains_key(name) || (has_file && name == "DB_NAME");
     for name in facts.variables.iter().filter(|name| ends_in(name, "url") || !may_be_file(name)) {
-        let parts = name.rsplit_once('_').or(name.strip_prefix("PG").map(|part| ("PG", part)));
-        let Some((prefix, part)) = parts else { continue };
+        let parts = name.rsplit_once('_').or(name.strip_prefix("PG").map(|end| ("PG", end)));
+        let Some((prefix, suffix)) = parts else { continue };
         let is_jdbc = prefix == "SPRING_DATASOURCE" && engine.is_sql();
-        let value = match part {
+        let value = match suffix {
             _ if !is_one_of(prefix, prefixes) && !is_jdbc => continue,
             "URL" if is_jdbc => url(&format!("jdbc:{scheme}")),
             "URL" | "URI" => url(scheme),

@@ -123,7 +123,7 @@ fn resources_of_the_author_are_not_copied() {
 
 #[test]
 fn a_language_without_a_known_build_is_asked_for_a_dockerfile() {
-    for manifest in ["composer.json", "pom.xml", "mix.exs", "shop.csproj", "api/build.gradle"] {
+    for manifest in ["composer.json", "Cargo.toml", "mix.exs", "shop.csproj", "api/build.gradle"] {
         let error = project(&[(manifest, "{}")]).site_from(&[]).unwrap_err();
         assert_has(error.hint(), &["write a Dockerfile"]);
     }
@@ -165,4 +165,75 @@ fn uv_provides_the_declared_python() {
     for (file, wanted) in rows {
         assert_site(&[PROCFILE, ("requirements.txt", ""), file], &[wanted], &["venv .venv"]);
     }
+}
+
+#[test]
+fn a_volume_of_the_image_survives_a_mount_from_the_home_folder() {
+    let image = ("Dockerfile", "FROM a\nVOLUME /var/k\nEXPOSE 80");
+    let compose = ("compose.yaml", "services: {web: {build: ., volumes: ['~/.k/:/var/k']}}");
+    assert_site(&[image, compose], &["volumes = [\"var-k:/var/k\"]"], &["not mounted"]);
+}
+
+#[test]
+fn named_volumes_survive_beside_a_mount_of_the_code() {
+    let volumes = "['.:/app', 'rows:/app/.state', 'deps:/app/node_modules']";
+    let compose = format!("services: {{web: {{build: ., volumes: {volumes}}}}}");
+    let text = project(&[IMAGE, ("compose.yaml", &compose)]).site_from(&["Dockerfile"]).unwrap();
+    assert_has(&text, &["boot.volumes = [\"state:/app/.state\"]"]);
+}
+
+#[test]
+fn a_named_compose_file_keeps_its_published_image() {
+    let text = project(&[IMAGE, PUBLISHED]).site_from(&["compose.yaml"]).unwrap();
+    assert_has(&text, &["runs the published image acme/front"]);
+}
+
+#[test]
+fn a_dockerfile_in_a_subfolder_is_a_guess_and_its_compose_file_counts() {
+    let image = ("scripts/Dockerfile", IMAGE.1);
+    assert_site(&[image], &["needs no earlier build step"], &[]);
+    assert_site(&[image, ("scripts/compose.yaml", PUBLISHED.1)], &["store:/store"], &[]);
+}
+
+#[test]
+fn signs_of_a_database_are_never_called_no_data() {
+    let member = [IMAGE, ("Cargo.toml", "[workspace]"), ("crates/a/Cargo.toml", "rusqlite = '1'")];
+    let unwanted = ["needs no volume", "--with postgres"];
+    assert_site(&member, &["can use SQLite"], &unwanted);
+    assert_site(&[IMAGE, ("requirements.txt", "Flask-SQLAlchemy")], &["can use SQLite"], &unwanted);
+
+    let example = (".env.example", "MONGODB_URI=mongodb://localhost/a");
+    assert_site(&[IMAGE, ("Gemfile", "gem 'mongoid'"), example], &["set MONGODB_URI in"], &[]);
+    assert_site(&[IMAGE, ("requirements.txt", "pymongo\npsycopg")], &[], &["MongoDB"]);
+}
+
+#[test]
+fn every_url_of_the_site_in_an_example_gets_the_domain() {
+    let compose = ("compose.yaml", "services: {web: {build: ., env_file: .env}}");
+    let example = (".env.example", "HOOK=http://localhost:3000/hook\nFAR=http://localhost:30001");
+    assert_site(&[IMAGE, compose, example], &["https://shop.test/hook", "localhost:30001"], &[]);
+}
+
+#[test]
+fn django_is_warned_about_its_hosts_and_static_files() {
+    let settings =
+        ("a/settings.py", "if A:\n  ALLOWED_HOSTS = ['*']\nelse:\n  ALLOWED_HOSTS = ['a']");
+    let wanted = ["may lack your domain", "run `collectstatic`"];
+    assert_site(&[IMAGE, ("manage.py", ""), settings], &wanted, &[]);
+}
+
+#[test]
+fn a_go_program_is_chosen_by_its_name() {
+    let main = "package main";
+    let project = project(&[("go.mod", ""), ("cmd/k/a.go", main), ("cmd/kd/a.go", main)]);
+    let with = |name: &str| project.site_with(|choices| choices.web = Some(name.to_owned()));
+    assert_has(&with("kd").unwrap(), &["bin/server ./cmd/kd"]);
+    assert!(with("other").is_err());
+}
+
+#[test]
+fn frameworks_get_their_own_commands_variables_and_versions() {
+    let next = r#"{"scripts": {"start": "next dev"}, "dependencies": {"next": "15"}, "engines": {"node": ">=24"}}"#;
+    assert_site(&[("package.json", next)], &["\"next start -H", "Node >=24, which"], &[]);
+    assert_site(&[IMAGE, ("requirements.txt", "rq")], &["RQ_REDIS_URL = "], &[]);
 }

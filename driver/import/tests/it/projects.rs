@@ -27,20 +27,24 @@ fn the_domain_goes_past_proxies_databases_and_tools() {
   data: {image: 'postgres:17', ports: ['5432:5432']}
   shop: {build: ., depends_on: [admin], networks: {back: {aliases: [api]}}}
 networks: {back: {internal: true}}";
-    let with = |settings| [IMAGE, ("compose.yaml", compose), ("site.conf", settings)];
-    let guarded = [
-        "group = \"shop\"\ndomains",
-        "http = 7000",
-        "probes.startup",
+    let files = [IMAGE, ("compose.yaml", compose), ("site.conf", "proxy_pass http://shop:3000;")];
+    let wanted = [
+        "[service.web]\ndomains",
+        "http = 80 ",
+        "http = 3000",
+        "files = [\"site.conf\"]",
+        "shop = \"started\"",
         "service_names = true",
         "aliases = [\"api\"]",
     ];
-    assert_site(&with("proxy_pass http://shop:7000;"), &guarded, &["nginx", "adminer", ":5432"]);
-    assert_site(
-        &with("fastcgi_pass shop:9000;"),
-        &["[service.web]\ndomains", "http = 80 ", "files = [\"site.conf\"]", "shop = \"started\""],
-        &[],
-    );
+    assert_site(&files, &wanted, &["adminer", ":5432", "remove TLS"]);
+
+    let project = Project::new();
+    project.write(&[IMAGE, ("compose.yaml", &compose.replace("80:80'", "443:443'"))]);
+    assert_has(&project.site(), &["http = 80 ", "remove TLS", "--web"]);
+    let direct = project.site_with(|choices| choices.web = Some("shop".to_owned())).unwrap();
+    assert_has(&direct, &["group = \"shop\"\ndomains", "left out the web server web"]);
+
     let tools =
         "services: {ui: {image: viewer, ports: ['127.0.0.1:81:80']}, db: {image: 'mysql:8'}}";
     assert_site(
@@ -193,7 +197,7 @@ fn each_language_is_built_and_runs_in_production_mode() {
             &[],
         );
     }
-    let rows: [(&[_], &[_]); 7] = [
+    let rows: [(&[_], &[_]); 6] = [
         (
             &[("package.json", r#"{"scripts": {"start": "vite"}, "dependencies": {"vite": "5"}}"#)],
             &["serve-files dist --fallback index.html"],
@@ -214,10 +218,6 @@ fn each_language_is_built_and_runs_in_production_mode() {
         (
             &[("go.mod", ""), ("cmd/tool/a.go", "package main"), ("cmd/web/a.go", "package main")],
             &["bin/server ./cmd/web", "listens on $PORT; the first `up`"],
-        ),
-        (
-            &[("Cargo.toml", "package.name = 'shop'"), ("src/main.rs", "env::var(\"PORT\")")],
-            &["\"target/release/shop\"", "ports = [\"http\"]"],
         ),
         (&[("Procfile", "web: serve --pid=run/web.pid")], &["run/web-{attempt}.pid"]),
     ];
@@ -365,7 +365,7 @@ fn workers_migrations_and_data_survive_the_usual_detours() {
     let program = ("Dockerfile", "FROM a\nEXPOSE 80\nENTRYPOINT [\"./boot\"]");
     assert_site(
         &[program, ("Procfile", "web: a\nworker: b")],
-        &["entrypoint = false\nboot.command = \"b\"", "it keeps nothing in files; `up` lists"],
+        &["entrypoint = false\nboot.command = \"b\"", "it needs no volume; `up` lists"],
         &["\"a\""],
     );
     assert_site(
@@ -404,7 +404,7 @@ volumes: {rows: {}}";
     let text = project.site();
     assert_has(
         &text,
-        &["http = 7000", "${MAIL_PASSWORD:-}", "worker uses the server's own network"],
+        &["http = 3000", "${MAIL_PASSWORD:-}", "worker uses the server's own network"],
     );
     for (part, count) in
         [("restart.when =", 1), ("startup.http", 2), ("max_errors", 2), ("\nname =", 0)]
@@ -472,15 +472,9 @@ fn nothing_is_opened_or_left_out_without_a_word() {
   maildev: {build: mail, ports: ['1080']}
   front: {image: nginx, ports: ['80'], volumes: ['./a.conf:/a.conf', 'files:/static']}",
     );
-    for (rule, words) in [
-        ("return 403;", "files_from = \"web\""),
-        ("internal;", "[group.front]"),
-        ("return 404;", "front only passes requests on"),
-    ] {
-        let settings = format!("{rule} proxy_pass http://web:80;");
-        let files = [IMAGE, compose, ("mail/Dockerfile", "FROM node"), ("a.conf", &settings)];
-        assert_site(&files, &[words, "left out the tool maildev"], &[]);
-    }
+    let files = [IMAGE, compose, ("mail/Dockerfile", "FROM node"), ("a.conf", "return 403;")];
+    let wanted = ["files_from = \"web\"", "[group.front]", "left out the tool maildev"];
+    assert_site(&files, &wanted, &[]);
     let worker = "services: {worker: {build: ., profiles: [a]}}";
     assert_site(&[IMAGE, ("compose.yaml", worker)], &["seems to be a worker"], &[]);
     assert_site(&[IMAGE, ("docker/compose.yaml", worker)], &["seems to be a worker"], &[]);

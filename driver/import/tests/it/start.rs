@@ -120,7 +120,7 @@ fn only_a_command_that_does_not_reload_itself_is_watched() {
         ("bin/jobs", "#!/usr/bin/env ruby"),
         ("run.sh", "exec python3 worker.py"),
         ("db.sh", "python3 wait.py; exec postgres"),
-        ("debug.py", "app.run(debug=True)"),
+        ("Gemfile", ""),
     ]);
     for (command, pattern) in [
         (".venv/bin/python3.12 app.py", Some("*.py")),
@@ -130,7 +130,6 @@ fn only_a_command_that_does_not_reload_itself_is_watched() {
         ("sh run.sh", Some("/run.sh")),
         ("python manage.py runserver", None),
         ("uvicorn app:app --reload", None),
-        ("python debug.py", None),
         ("npm run dev", None),
         ("bin/rails tailwindcss:watch", None),
         ("sh db.sh", None),

@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use driver_config::{Inputs, Source, resolve};
 use driver_import::{Imported, Site, Target, add_databases, find_files, import, start};
-use driver_project::{Engine, Folder, outcome::ImportError};
+use driver_project::{Choices, Engine, Folder, outcome::ImportError};
 use driver_sections::ProviderRegistry;
 use executor_docker::DockerFactory;
 use executor_plugin::ProviderFactory;
@@ -72,9 +72,14 @@ impl Project {
 
     /// The same with `--from`.
     pub(crate) fn site_from(&self, files: &[&str]) -> Result<String, ImportError> {
+        self.site_with(|choices| choices.from.extend(files.iter().map(|file| (*file).to_owned())))
+    }
+
+    /// The same with any flags.
+    pub(crate) fn site_with(&self, choose: impl Fn(&mut Choices)) -> Result<String, ImportError> {
         let hosts = ["me@a.test".to_owned()];
         let mut site = Site::new(Uuid::from_bytes([1; 16]), &hosts, &["shop.test".to_owned()])?;
-        site.choices.from = files.iter().map(|file| (*file).to_owned()).collect();
+        choose(&mut site.choices);
         let target = Target { site: Some(&site), ..Target::default() };
         Ok(self.checked(&start(self.0.path(), target, &Inputs::default())?))
     }

@@ -38,8 +38,7 @@ fn syntax_error(error: &ScanError, text: &str, origin: &Origin) -> ImportError {
     // The parser may report a tab on the line before it.
     let mut near = (1..).zip(text.lines()).skip(line.saturating_sub(1)).take(2);
     let tab = near.find(|(_, text)| text.trim_start_matches(' ').starts_with('\t'));
-    let why =
-        tab.map_or(error.info().to_string(), |_| "indent with spaces, not with tabs".to_owned());
+    let why = tab.map_or(error.info(), |_| "indent with spaces, not with tabs".to_owned());
     ImportError::at(&origin.path, tab.map_or(line, |(at, _)| at), format!("invalid YAML: {why}"))
 }
 

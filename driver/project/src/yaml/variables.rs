@@ -149,7 +149,7 @@ impl Node {
             return Template::default();
         }
 
-        let template = template.resolve_nested(&|Variable { name, found, .. }| {
+        let template = template.resolve(&|Variable { name, found, .. }| {
             let is_ambiguous = *found != all.value_in_result(name);
             if is_ambiguous {
                 self.note(format!(
@@ -221,7 +221,7 @@ impl Node {
             };
             self.note(format!("{} cannot stay a variable here, {result}", variable.name));
         }
-        template.resolve(chosen)
+        template.resolve(&chosen)
     }
 
     /// Makes `path`, which is in the file of this node, start at the project's directory.

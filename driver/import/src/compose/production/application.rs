@@ -16,7 +16,7 @@ use super::{
     credentials::reference,
     roles::{self, Role, Service},
 };
-use crate::{compose::Front, names};
+use crate::{names, site::Front};
 
 /// The keys of a service that its migration needs too.
 const INHERITED: &str = "build depends_on env_file environment secrets user volumes working_dir";
@@ -45,25 +45,20 @@ fn set_build(service: &mut Node, file: &Dockerfile) {
 }
 
 /// Builds `checkout` in place of the service's published image.
-pub(super) fn build_checkout(service: &mut Node, checkout: &Dockerfile, facts: &mut Facts) {
-    if service.has("build") {
-        return;
-    }
+pub(super) fn build_checkout(service: &mut Node, mut checkout: Dockerfile, facts: &mut Facts) {
+    let source = service.origin.path.display().to_string();
     let image = base_name(&service.value_at(&["image"])).to_owned();
-    let check = "if that is another program, repeat this with --from and the Dockerfile";
-    let guess = format!(
-        "the image {image} of {} is this project, so the checkout is built in its place",
-        service.key
-    );
-    facts.guess(&service.origin.path.display().to_string(), check, guess);
+    let check =
+        "to run that image, delete the cluster file and repeat this with --from and this file";
+    let guess = format!("the image {image} is this project, so the checkout is built in its place");
+    facts.guess(&source, check, guess);
 
-    let stage = checkout.stages.iter().any(|stage| stage.name == image).then_some(image);
+    if checkout.stages.iter().any(|stage| stage.name == image) {
+        checkout.target = Some(image);
+    }
     service.retain(|entry| entry.key != "image");
     service.put_text(&["build", "context"], from_file_of(service, &checkout.context));
-    set_build(
-        service,
-        &Dockerfile { target: stage.or(checkout.target.clone()), ..checkout.clone() },
-    );
+    set_build(service, &checkout);
 }
 
 /// Replaces a build, a command and modes for development.
@@ -88,20 +83,14 @@ pub(super) fn use_production(node: &mut Node, folder: &Folder, facts: &mut Facts
             format!("the image's command replaces that of {name}, which is for development");
         facts.guess(&source, check::BUILD, guess);
     } else if is_for_development(if command.is_empty() { &stage.command } else { &command }) {
-        facts.warn(
-            &source,
-            format!(
-                "{name} runs a command for development; change its `boot.command` before you deploy"
-            ),
-        );
+        facts.warn(&source, format!("the command of {name} seems to be for development; change its `boot.command` before you deploy"));
     }
 
     for entry in node.children_of_mut("environment") {
         let key = entry.key.clone();
         let value = entry.value_at(&[]);
-        if !ends_in(&key, "env environment mode module active settings")
-            || !has_word(&value, DEVELOPMENT)
-        {
+        let is_mode = ends_in(&key, "env environment mode module active settings");
+        if !is_mode || !has_word(&value, DEVELOPMENT) {
             continue;
         }
         if let Some(own) = stage.env.get(&key).filter(|own| !has_word(own, DEVELOPMENT)) {
@@ -117,12 +106,9 @@ pub(super) fn use_production(node: &mut Node, folder: &Folder, facts: &mut Facts
 pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: &mut Facts) {
     let source = root.origin.path.display().to_string();
     let all = roles::services(root, folder);
-    let Some(first) = all.iter().find(|it| Some(&it.key) == front.service.as_ref()) else { return };
-    let is_behind = |it: &Service| front.ports.contains_key(&it.key) || first.depends_on(it);
-    let behind = all.iter().filter(|it| {
-        first.role == Role::WebServer && it.role == Role::Application && is_behind(it)
-    });
-    let main = behind.min_by_key(|service| !service.is_own()).unwrap_or(first);
+    let served = all.iter().filter(|service| front.ports.contains_key(&service.key));
+    let main = served.min_by_key(|service| (!service.is_own(), service.role == Role::WebServer));
+    let Some(main) = main else { return };
 
     // The settings of Django may take any text for true, even the "0" of their own example.
     let given = main.children_of("environment").iter().map(|entry| entry.key.clone());
@@ -136,7 +122,7 @@ pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: 
     // The Compose file has all other databases, so none is guessed.
     facts.provided.extend([Engine::Postgres, Engine::Redis]);
 
-    let stage = main.dockerfile.as_ref().map(Dockerfile::stage).unwrap_or_default();
+    let stage = main.stage();
     if let Some(file) = &main.dockerfile {
         let commands = all.iter().map(Service::command).chain([stage.entrypoint, stage.command]);
         let scripts = with_scripts(folder, &commands.collect::<Vec<_>>().join(" "));
@@ -147,9 +133,9 @@ pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: 
         facts.warn(&source, format!("{} runs the published image {image}, so changes in this folder are not deployed; for those, give it a `build`", main.key));
         frameworks::trust(&source, frameworks::TRUST_OF_PYTHON, facts);
     }
-    facts
-        .secrets
-        .retain(|name, _| !main.has_variable(name) && !main.has_variable(&format!("{name}_FILE")));
+    let is_given =
+        |name: &str| main.has_variable(name) || main.has_variable(&format!("{name}_FILE"));
+    facts.secrets.retain(|name, _| !is_given(name));
 
     let path_of = |service: &Service| service.dockerfile.as_ref().map(|file| file.path.clone());
     for (node, service) in root.children_of_mut("services").iter_mut().zip(&all) {
@@ -190,10 +176,13 @@ fn add_to(node: &mut Node, service: &Service, workdir: &str, facts: &Facts) {
     own.put_text(&["required"], "false");
     node.push("env_file", own.content);
 
-    // In development, a mount of the code kept this data.
+    // In development, a mount of the code kept this data, or one that stays on the laptop.
+    let kept =
+        service.mounts.iter().filter(|(it, _)| !roles::is_code(it) && !it.starts_with("~/."));
     for path in facts.data.iter().map(|path| Path::new(workdir).join(path)) {
-        let mut kept = service.mounts.iter().filter(|(source, _)| !roles::is_code(source));
-        let is_kept = kept.any(|(_, it)| path.starts_with(it) || Path::new(it).starts_with(&path));
+        let overlaps =
+            |other: &String| path.starts_with(other) || Path::new(other).starts_with(&path);
+        let is_kept = kept.clone().any(|(_, target)| overlaps(target));
         let path = path.display().to_string();
         if !is_kept && path.starts_with('/') {
             let option = if is_database_file(&path) { ":file" } else { "" };

@@ -5,7 +5,10 @@ use std::path::Path;
 use driver_project::{Folder, yaml::Node};
 
 use super::roles::{self, Role, Service};
-use crate::{compose::project::Project, site::Target};
+use crate::{
+    compose::project::{self, Project},
+    site::Target,
+};
 
 /// A service that runs beside the processes.
 pub(crate) struct Backing {
@@ -41,7 +44,8 @@ pub(crate) fn split(root: &mut Node, dir: &Path, target: Target<'_>, processes: 
     }
 
     // A service of another profile has no node.
-    for kept in Project::read(root, dir, target).services.into_iter().filter(|it| it.is_enabled()) {
+    let project = Project::read(root, dir, target);
+    for kept in project.services.into_iter().filter(project::Service::is_enabled) {
         let Service { role, image, .. } = Service::read(kept.node, folder);
         let has_port = kept.node.has("ports") || kept.node.text_at(&["network_mode"]) == "host";
         let is_store = role == Role::Store;

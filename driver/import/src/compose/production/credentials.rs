@@ -85,7 +85,6 @@ pub(super) fn fill_variables(root: &Node, folder: &Folder, facts: &Facts) {
 }
 
 pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
-    add_missing_password(root, folder, facts);
     let all = roles::services(root, folder);
     let replaced = passwords_of_stores(&all, facts);
 
@@ -105,22 +104,6 @@ pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
             } else if replaced.get(&value) != Some(&None) {
                 setting(entry, facts);
             }
-        }
-    }
-}
-
-/// The image `postgres` does not start without a password, which an example may have only in a URL.
-fn add_missing_password(root: &mut Node, folder: &Folder, facts: &Facts) {
-    const NAME: &str = "POSTGRES_PASSWORD";
-    let all = roles::services(root, folder);
-    for store in all.iter().filter(|it| it.image == "postgres" && !facts.known.contains_key(NAME)) {
-        let has_own =
-            store.children_of("environment").iter().any(|it| has_word(&it.key, "password auth"));
-        let mut urls = all.iter().flat_map(|service| service.texts()).filter_map(Url::parse);
-        if let Some(url) = urls.find(|url| url.host == store.key && !url.password.is_empty())
-            && !has_own
-        {
-            root.put_text(&["services", &store.key, "environment", NAME], url.password);
         }
     }
 }
@@ -157,9 +140,8 @@ fn passwords_of_stores(all: &[Service], facts: &mut Facts) -> Replaced {
 fn passwords(store: &Service) -> Vec<(&str, Template)> {
     let mut all = Vec::new();
     for entry in store.children_of("environment") {
-        if has_word(&entry.key, STORE_VARIABLES)
-            && meaning::is_secret(&entry.key, entry.text_at(&[]))
-        {
+        let is_secret = meaning::is_secret(&entry.key, entry.text_at(&[]));
+        if is_secret && has_word(&entry.key, STORE_VARIABLES) {
             all.push((entry.key.as_str(), value_of(entry)));
         }
     }
@@ -212,12 +194,9 @@ fn replace_in(node: &mut Node, previous: &str, replaced: &Replaced) {
         *text = text.replace(&format!("${{{name}:-{public}}}"), &secret);
         *text = text.replace(&format!(":{public}@"), &format!(":{secret}@"));
 
-        if let Some(at) = text
-            .match_indices(&public)
-            .map(|(at, _)| at)
-            .find(|at| is_argument(&text[..*at], &text[at + public.len()..]))
-        {
-            text.replace_range(at..at + public.len(), &secret);
+        let mut places = text.match_indices(&public).map(|(at, _)| at..at + public.len());
+        if let Some(at) = places.find(|at| is_argument(&text[..at.start], &text[at.end..])) {
+            text.replace_range(at, &secret);
         }
     }
 }
@@ -235,7 +214,7 @@ fn setting(entry: &mut Node, facts: &mut Facts) {
     let template = value_of(entry);
     let value = template.value();
     if !meaning::is_secret(&key, &value) {
-        let own = meaning::for_production(&key, &value, &facts.domains);
+        let own = meaning::for_production(&key, &value, &facts.domains).or(facts.own_url(&value));
         if let Some(own) = own.filter(|own| *own != value) {
             let file = entry.origin.path.display().to_string();
             facts.guess(&file, check::VARIABLE, format!("{key}={own}"));

@@ -4,7 +4,7 @@ use std::{ops::Deref, path::Path};
 
 use driver_project::{
     Engine, Folder,
-    dockerfile::Dockerfile,
+    dockerfile::{Dockerfile, Stage},
     meaning::{base_name, ends_in, has_word, http_port, is_one_of, leading_port},
     yaml::Node,
 };
@@ -65,9 +65,8 @@ impl Service {
             base_name(&stage.map_or(node.value_at(&["image"]), |stage| stage.base)).to_owned();
 
         let role = match &image {
-            name if is_one_of(name, TOOLS) || (is_one_of(&node.key, TOOLS) && !has_code) => {
-                Role::Tool
-            }
+            _ if is_one_of(&node.key, TOOLS) && !has_code => Role::Tool,
+            name if is_one_of(name, TOOLS) => Role::Tool,
             name if is_one_of(name, GATEWAYS) => Role::Gateway,
             name if is_one_of(name, WEB_SERVERS) => Role::WebServer,
             name if Engine::named(name).is_some() || has_word(name, STORES) => Role::Store,
@@ -106,28 +105,45 @@ impl Service {
         parts.flat_map(Node::texts).collect::<Vec<_>>().join(" ")
     }
 
-    /// The TCP ports in the container that `key` lists, and that are published with that `reach`.
-    pub(super) fn ports(&self, key: &str, reach: Reach) -> Vec<u16> {
+    /// The TCP ports in the container that `key` lists, each with whether other machines can reach it.
+    pub(super) fn ports(&self, key: &str) -> Vec<(u16, bool)> {
         let mut all = Vec::new();
         for item in self.children_of(key) {
             let whole = item.origin.variables.peek(&item.texts().join(" ")).value();
             let target = if item.is_map() { item.value_at(&["target"]) } else { whole.clone() };
             let is_local =
                 whole.split([':', ' ']).any(|part| is_one_of(part, "127.0.0.1 localhost 1]"));
-            if is_local == (reach == Reach::Local) && !has_word(&whole, "udp") {
-                all.extend(target.rsplit(':').next().and_then(leading_port));
-            }
+            let port = target.rsplit(':').next().and_then(leading_port);
+            all.extend(port.filter(|_| !has_word(&whole, "udp")).map(|port| (port, !is_local)));
         }
         all
     }
 
+    pub(super) fn public_ports(&self) -> Vec<u16> {
+        self.ports("ports").iter().filter_map(|(port, public)| public.then_some(*port)).collect()
+    }
+
     /// The port on which the service seems to serve HTTP.
     pub(super) fn http_port(&self) -> Option<u16> {
-        let lists = [("ports", Reach::Public), ("ports", Reach::Local), ("expose", Reach::Public)];
-        let listed = lists.into_iter().find_map(|(key, reach)| http_port(&self.ports(key, reach)));
+        let mut listed = self.ports("ports");
+        listed.extend(self.ports("expose"));
+        let any = || http_port(&listed.iter().map(|(port, _)| *port).collect::<Vec<_>>());
         let of_variable = leading_port(&self.value_at(&["environment", "PORT"]));
-        let declared = self.routed_port().or(listed).or(of_variable);
-        declared.or_else(|| self.dockerfile.as_ref()?.stage().port())
+        let declared = self.routed_port().or(http_port(&self.public_ports())).or_else(any);
+        let usual = (self.role == Role::WebServer && self.has("ports")).then_some(80);
+        declared.or(of_variable).or(self.stage().port()).or(usual)
+    }
+
+    /// False for an application that speaks `FastCGI` or uwsgi to its web server.
+    pub(super) fn speaks_http(&self) -> bool {
+        let Stage { base, command, .. } = self.stage();
+        let programs = [base, command, self.command(), self.value_at(&["image"])];
+        !has_word(&programs.join(" "), "fpm uwsgi")
+    }
+
+    /// The stage that it is built from. It is empty for a published image.
+    pub(super) fn stage(&self) -> Stage {
+        self.dockerfile.as_ref().map(Dockerfile::stage).unwrap_or_default()
     }
 
     /// The port to which Traefik or nginx-proxy sends requests.
@@ -136,12 +152,6 @@ impl Service {
         let is_route = |key| has_word(key, "traefik virtual") && ends_in(key, "port");
         leading_port(&entries.find(|entry| is_route(&entry.key))?.value_at(&[]))
     }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
-    Local,
-    Public,
 }
 
 fn mount(item: &Node) -> (String, String) {

@@ -17,8 +17,8 @@ use super::{
 };
 use crate::{
     Imported,
-    compose::{self, Front, lifecycle, project},
-    site::{Site, Target},
+    compose::{self, lifecycle, project},
+    site::{Front, Site, Target},
 };
 
 const USUAL: &str = "compose.yaml compose.yml docker-compose.yaml docker-compose.yml";
@@ -38,8 +38,10 @@ impl Stack {
     /// An override file is for development, so it is never read unasked.
     pub(crate) fn find(folder: &Folder, inputs: &Inputs) -> Result<Option<Self>> {
         // tidy: reads a Compose file
+        let built = Dockerfile::best(folder).pop().unwrap_or_default().path;
+        let folders = format!(". docker deploy deployment {}", Folder::parent(&built));
         let is_compose = |path: &&str| {
-            is_one_of(Folder::parent(path), ". docker deploy deployment")
+            is_one_of(Folder::parent(path), &folders)
                 && has_word(path, "yml yaml")
                 && !has_word(path, "render")
                 && folder.text(path).lines().any(|line| line.starts_with("services:"))
@@ -52,9 +54,8 @@ impl Stack {
         let base = folder.first(USUAL).map(str::to_owned).or(all.iter().find(is_usual).cloned());
         let is_beside = |path| base.iter().all(|base| Folder::parent(base) == Folder::parent(path));
 
-        let Some(production) =
-            all.iter().find(|path| is_beside(path) && has_word(path, PRODUCTION))
-        else {
+        let mut beside = all.iter().filter(|path| is_beside(path));
+        let Some(production) = beside.find(|path| has_word(path, PRODUCTION)) else {
             let mut files = compose::listed_files(&folder.dir).unwrap_or(Vec::from_iter(base));
             files.retain(|file| !has_word(file, DEVELOPMENT) && !has_word(file, "override"));
             return (!files.is_empty()).then(|| Self::load(folder, files, inputs)).transpose();
@@ -94,10 +95,9 @@ impl Stack {
         if all.clone().any(|service| service.has("build")) {
             // An image that gets the code only by a mount is for development.
             let is_usable = |service: &&Service| {
-                application::for_production(service, folder).is_some_and(|file| {
-                    folder.has(&file.path)
-                        && (!service.mounts_code() || file.copies(file.context.as_ref()))
-                })
+                let file = application::for_production(service, folder).unwrap_or_default();
+                let has_code = file.copies(file.context.as_ref()) || !service.mounts_code();
+                !file.text.is_empty() && has_code
             };
             return all.filter(is_usable).map(|service| service.key.clone()).collect();
         }
@@ -134,9 +134,12 @@ impl Stack {
 
             let paths = data_of(&service, folder);
             if own.contains(name) && image.is_some() {
-                paths.iter().for_each(|path| facts.add_data(Declared(file), path));
+                for path in paths {
+                    facts.add_data(Declared(file), path);
+                }
             } else if !paths.is_empty() && service.role == Role::Application {
-                facts.warn(file, format!("{name} is left out, with its data in {}; to deploy it, repeat this with --from {file}", paths.join(" and ")));
+                facts.has_unplaced_data = true;
+                facts.warn(file, format!("{name} is left out, with its data in {}; to deploy it, delete the cluster file and repeat this with --from {file}", paths.join(" and ")));
             }
             if ends_in(name, WORKERS) {
                 facts.warn(file, format!("`{name}` seems to be a worker; check that the cluster file has a group for it, and its queue"));
@@ -165,8 +168,9 @@ impl Stack {
         let root = &mut self.root;
         for node in root.children_of_mut("services") {
             credentials::inline_env_files(node, folder, facts);
-            if let Some(file) = checkout.as_ref().filter(|_| own.contains(&node.key)) {
-                application::build_checkout(node, file, facts);
+            // With --from, the file is deployed as it is.
+            if own.contains(&node.key) && !node.has("build") && facts.choices.from.is_empty() {
+                application::build_checkout(node, checkout.clone().unwrap_or_default(), facts);
             }
             application::use_production(node, folder, facts);
         }
@@ -181,10 +185,10 @@ impl Stack {
         keep_running(root, &front, folder);
         application::add_facts(root, &front, folder, facts);
         credentials::rewrite(root, folder, facts);
-        let all = roles::services(root, folder);
-        if all.iter().flat_map(|service| &service.mounts).all(|(source, _)| roles::is_code(source))
-        {
-            facts.guess(&self.files[0], check::DATA, "it keeps nothing in files");
+        let mut mounts =
+            roles::services(root, folder).into_iter().flat_map(|service| service.mounts);
+        if mounts.all(|(source, _)| roles::is_code(&source)) && !facts.has_unplaced_data {
+            facts.guess(&self.files[0], check::DATA, "it needs no volume");
         }
         if target.site.is_some_and(Site::has_hosts) {
             join_networks(root, facts);
@@ -195,7 +199,8 @@ impl Stack {
         let unread = facts.known.keys().filter(|name| variables.get(name).is_none());
         let expected: Vec<_> = needed.chain(unread).cloned().collect();
         variables.secrets.borrow_mut().extend(expected);
-        compose::write(root, &folder.dir, target, &front)
+        let site = target.site.map(|site| site.with_front(front));
+        compose::write(root, &folder.dir, Target { site: site.as_ref(), ..target })
     }
 
     /// Names data that the site may start with, and that knows the present passwords.
@@ -204,9 +209,8 @@ impl Stack {
         let is_local = !target.site.is_some_and(Site::has_hosts);
         for volume in self.root.children_of("volumes") {
             let is_external = volume.has("external") && volume.text_at(&["external"]) != "false";
-            if is_external
-                || (is_local && (target.may_have_volume)(&format!("{project}_{}", volume.key)))
-            {
+            let name = format!("{project}_{}", volume.key);
+            if is_external || (is_local && (target.may_have_volume)(&name)) {
                 return Some(format!("the volume {}", volume.key));
             }
         }
@@ -251,10 +255,8 @@ fn keep_running(root: &mut Node, front: &Front, folder: &Folder) {
         let condition = ["depends_on", name, "condition"];
         let is_job = has_word(name, SCRIPTS)
             || all.iter().any(|it| has_word(it.text_at(&condition), "completed"));
-        let command = service.command();
-        let is_server = command.is_empty()
-            || command.starts_with('-')
-            || has_word(&command, "server mongod mysqld");
+        let is_server =
+            service.command().is_empty() || has_word(&service.command(), "server mongod");
         let is_store = service.role == Role::Store && !service.has("build") && is_server;
         if !is_job && (front.ports.contains_key(name) || is_store || ends_in(name, WORKERS)) {
             root.put_text(&["services", name, "restart"], "always");
@@ -273,12 +275,7 @@ fn join_networks(root: &mut Node, facts: &mut Facts) {
     for service in root.children_of_mut("services") {
         let name = service.key.clone();
         if service.text_at(&["network_mode"]).contains(':') {
-            facts.warn(
-                &file,
-                format!(
-                    "{name} cannot share another container's network on a host, and gets its own"
-                ),
-            );
+            facts.warn(&file, format!("{name} cannot share the network of another container on a host, so it gets a network of its own"));
             service.retain(|entry| entry.key != "network_mode");
         } else if service.text_at(&["network_mode"]) == "host" {
             facts.warn(&file, format!("{name} uses the server's own network, so its ports are public unless it listens on 127.0.0.1 or a firewall closes them"));
