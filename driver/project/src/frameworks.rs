@@ -155,7 +155,7 @@ pub fn read(folder: &Folder, image: Option<&Dockerfile>, scripts: &str, facts: &
             Key(name) => facts.add_secret(name, Secret::Random),
             Data(path) => facts.add_data(Guessed(file), path),
             Migration(line) if is_copied(file) && !migrates(scripts) => {
-                facts.add_command(Guessed(file), RELEASE, line)
+                facts.add_command(Guessed(file), RELEASE, line);
             }
             Reads(names) => facts.variables.extend(names.split(' ').map(str::to_owned)),
             Settings(paths) => paths.split(' ').for_each(|path| read_settings(folder, path, facts)),

@@ -1,5 +1,7 @@
 //! Lists the notes on a tree, and every value in it that was not used.
 
+use std::collections::BTreeMap;
+
 use driver_project::{
     outcome::{Note, Rank},
     yaml::Node,
@@ -25,11 +27,16 @@ pub(super) fn notes(root: &Node) -> Vec<Note> {
     for entry in root.children().iter().filter(|entry| entry.key != "version") {
         walk(entry, &entry.key, &mut all);
     }
-    let place =
-        |(key, it): &(String, Note)| (it.file.clone(), it.line, key.clone(), it.message.clone());
-    all.sort_by_cached_key(place);
-    all.dedup_by_key(|entry| place(entry));
-    all.into_iter().map(|(_, note)| note).collect()
+    let mut merged: BTreeMap<_, (Note, usize)> = BTreeMap::new();
+    for (name, note) in all {
+        let place = (note.file.clone(), note.line, name, note.message.clone());
+        let (first, more) = merged.entry(place).or_insert_with(|| (note.clone(), 0));
+        *more += usize::from(first.key != note.key);
+    }
+    for (note, more) in merged.values_mut().filter(|(_, more)| *more > 0) {
+        note.key = note.key.take().map(|key| format!("{key} (and {more} more)"));
+    }
+    merged.into_values().map(|(note, _)| note).collect()
 }
 
 /// Collects notes, each with the last part of its path.
