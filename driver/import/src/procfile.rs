@@ -21,8 +21,6 @@ use crate::{
 };
 
 const PROCESSES_MAX: usize = 1_000;
-/// `AirPlay` has port 5000 on a Mac.
-const PORT_DEFAULT: u16 = if cfg!(target_os = "macos") { 5001 } else { 5000 };
 /// The tries of `release` beside a container, whose database may not accept connections yet.
 const RELEASE_ATTEMPTS: i64 = 6;
 
@@ -82,7 +80,9 @@ impl<'a> Procfile<'a> {
         self.databases = own.chain(stores).cloned().collect_tree();
         self.has_containers = !services.is_empty();
 
-        let listen = format!("127.0.0.1:${{PORT:-{PORT_DEFAULT}}}");
+        // AirPlay has port 5000 on a Mac.
+        let port = if std::env::consts::OS == "macos" { 5001 } else { 5000 };
+        let listen = format!("127.0.0.1:${{PORT:-{port}}}");
         let mut tables = Vec::new();
         if self.purpose == Use::Development {
             let provider = Table::new("provider", "process").with("kind", "process");

@@ -19,7 +19,6 @@ pub(crate) fn settings(folder: &Folder) -> Vec<&str> {
 }
 
 pub(crate) fn read(folder: &Folder, scripts: &str, facts: &mut Facts) {
-    // tidy: reads the settings of Django
     let files = settings(folder);
     let production = files.iter().find(|path| has_word(path, PRODUCTION));
     // Django cannot start unless something names its settings.
@@ -63,7 +62,6 @@ pub(crate) fn read(folder: &Folder, scripts: &str, facts: &mut Facts) {
 
 /// The value that makes `expression` false. Python takes any text for true, unless it is parsed.
 fn debug_off(expression: &str) -> &'static str {
-    // tidy: reads the settings of Django
     if ["int(", "env.bool", "cast="].iter().any(|call| expression.contains(call)) {
         return "0";
     }

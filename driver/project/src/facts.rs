@@ -17,13 +17,13 @@ pub const RELEASE: &str = "release";
 /// How the user finds out whether each kind of guess was right.
 pub mod check {
     pub const BUILD: &str = "the first `up` shows whether it builds and starts";
-    pub const PORT: &str = "the first `up` names the real port if it is another";
+    pub const REAL_PORT: &str = "the first `up` names the real port if it is another";
     pub const DATA: &str = "`up` lists the files that nodes write outside `boot.volumes`";
     pub const DATABASE: &str = "check that the program finds it by the variables in `boot.env`";
     pub const MIGRATION: &str = "after the first `up`, open a page that reads the database";
-    pub const VARIABLE: &str = "compare with the project's instructions for production";
+    pub const INSTRUCTIONS: &str = "compare with the project's instructions for production";
     pub const FROM: &str = "for another, delete the cluster file and repeat this with --from";
-    pub const WEB: &str = "for another, delete the cluster file and repeat this with --web";
+    pub const OTHER_WEB: &str = "for another, delete the cluster file and repeat this with --web";
     pub const EXAMPLE: &str = "if a node's log asks for one, add it to `boot.env`";
 }
 
@@ -188,7 +188,7 @@ impl Facts {
     pub fn set_port(&mut self, basis: Basis<'_>, port: Option<u16>) {
         if let (None, Some(port @ 1..)) = (self.port, port) {
             self.port = Some(port);
-            self.record(basis, check::PORT, format!("port {port}"));
+            self.record(basis, check::REAL_PORT, format!("port {port}"));
         }
     }
 
@@ -228,7 +228,7 @@ impl Facts {
             own.is_some_and(|it| meaning::for_production(name, it, &self.domains).is_none());
         if meaning::is_usable(name) && is_open && !is_kept {
             self.env.insert(name.to_owned(), value.to_owned());
-            self.record(basis, check::VARIABLE, format!("{name}={value}"));
+            self.record(basis, check::INSTRUCTIONS, format!("{name}={value}"));
         }
     }
 
@@ -279,7 +279,7 @@ impl Facts {
         if !others.is_empty() {
             self.questions.push(question(answers.to_vec()));
             let is_web = matches!(self.questions.last(), Some(Question::Web(_)));
-            let check = if is_web { check::WEB } else { check::FROM };
+            let check = if is_web { check::OTHER_WEB } else { check::FROM };
             self.guess(first, check, format!("this is the site, and not {}", others.join(" or ")));
         }
         Some(first.clone())

@@ -103,7 +103,6 @@ pub(crate) struct Dependencies(Vec<(String, String)>);
 
 impl Dependencies {
     pub(crate) fn read(folder: &Folder) -> Self {
-        // tidy: reads a project's manifests
         let others = [languages::MANIFESTS, languages::UNSUPPORTED, "prisma/schema.prisma"];
         let others = others.iter().flat_map(|list| list.split(' ')).map(str::to_owned);
         let members = folder.named("Cargo.toml").map(str::to_owned);
@@ -248,6 +247,7 @@ fn rails(folder: &Folder, facts: &mut Facts) {
 
 /// Adds a database if the dependencies have a driver for only that one.
 fn databases(dependencies: &Dependencies, facts: &mut Facts) {
+    // tidy: reads a project's manifests
     let drivers = [POSTGRES_DRIVERS, MYSQL_DRIVERS, MONGO_DRIVERS, SQLITE_DRIVERS];
     let mut drivers = drivers.map(|names| dependencies.find(names));
     // SQLite needs no driver in Python.

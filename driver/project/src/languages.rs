@@ -10,15 +10,15 @@ use crate::{
     frameworks::Dependencies,
     meaning::ends_in,
     node::Package,
+    platforms::document,
     python,
     runtimes::{self, Declared, Runtime},
 };
 
 /// The manifests of the languages that run from their source. Node is last, as it often only builds assets.
-pub const MANIFESTS: &str =
-    "Gemfile go.mod pyproject.toml requirements.txt Pipfile setup.py manage.py package.json";
+pub const MANIFESTS: &str = "Gemfile go.mod Cargo.toml pyproject.toml requirements.txt Pipfile setup.py manage.py hugo.toml hugo.yaml package.json";
 /// Those of the languages that need a Dockerfile.
-pub const UNSUPPORTED: &str = "composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php Cargo.toml hugo.toml hugo.yaml";
+pub const UNSUPPORTED: &str = "composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php";
 pub const PAGES: &str =
     "public/index.html site/index.html www/index.html dist/index.html index.html docs/index.html";
 /// The input of a project that installs its own code too.
@@ -96,17 +96,20 @@ pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
     }
 
     // Assets are built first, but another language has the server if there is one.
-    let package = Package::read(folder, facts).filter(|package| package.is_needed(folder));
+    let package =
+        Package::read(folder, "package.json", facts).filter(|package| package.is_needed(folder));
     if let Some(package) = &package {
         package.install(folder, &mut found, facts);
     }
     python::read(folder, &mut found, facts);
     ruby(folder, &dependencies, &mut found, facts);
     go(folder, &mut found, facts);
+    rust(folder, &mut found, facts);
     if let Some(package) = package.filter(|_| facts.command(WEB).is_none()) {
         package.start(folder, &mut found, facts);
     }
 
+    hugo(folder, &mut found, facts);
     let is_plain =
         manifest(folder).is_none_or(|file| file == "package.json") && found.setup.is_empty();
     if is_plain && facts.commands.is_empty() && found.served.is_none() {
@@ -170,4 +173,30 @@ fn go(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
         found.setup.push(format!("go build -o bin/server {}", quote(&format!("./{dir}"))));
         facts.add_command(Guessed(manifest), WEB, "bin/server");
     }
+}
+
+fn rust(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
+    let Some(file) = folder.first("Cargo.toml") else { return };
+    found.add_packages("cargo build-essential libssl-dev pkg-config");
+    found.setup.push("cargo build --release".to_owned());
+    found.setup.push("rm -rf target/release/build target/release/deps".to_owned());
+
+    let manifest = document(folder, file, facts);
+    let names = ["/package/default-run", "/bin/0/name", "/package/name"];
+    let declared = names.iter().find_map(|path| manifest.pointer(path)?.as_str());
+    if let Some(name) = facts.choices.web.clone().as_deref().or(declared) {
+        facts.add_command(Guessed(file), WEB, &quote(&format!("target/release/{name}")));
+    }
+}
+
+fn hugo(folder: &Folder, found: &mut Installers, facts: &Facts) {
+    let is_served = facts.command(WEB).is_some() || found.served.is_some();
+    if is_served || folder.first("hugo.toml hugo.yaml").is_none() {
+        return;
+    }
+
+    found.add_packages("hugo");
+    let address = facts.domains.first().map(|domain| format!(" --baseURL https://{domain}/"));
+    found.setup.push(format!("hugo{}", address.unwrap_or_default()));
+    found.served = Some("public".to_owned());
 }

@@ -41,8 +41,9 @@ pub(super) struct Package {
 }
 
 impl Package {
-    pub(super) fn read(folder: &Folder, facts: &mut Facts) -> Option<Self> {
-        let manifest = document(folder, folder.first(MANIFEST)?, facts);
+    /// Reads the manifest `file` of the project, or of one of its workspaces.
+    pub(super) fn read(folder: &Folder, file: &str, facts: &mut Facts) -> Option<Self> {
+        let manifest = document(folder, folder.first(file)?, facts);
         let lock = folder.first("pnpm-lock.yaml yarn.lock bun.lock bun.lockb");
         let named = manifest["packageManager"].as_str().or(lock).unwrap_or_default();
         let manager = ["pnpm", "yarn", "bun"].into_iter().find(|name| named.starts_with(name));
@@ -117,6 +118,8 @@ impl Package {
         let generator = GENERATORS.iter().find(|(packages, _)| self.uses(packages));
         if let Some(line) = self.server() {
             facts.add_command(Declared(MANIFEST), WEB, &line);
+        } else if let Some(line) = self.member(folder, facts) {
+            facts.add_command(Guessed(MANIFEST), WEB, &line);
         } else if let Some((_, arguments)) = generator {
             found.served = Some((*arguments).to_owned());
         } else if let Some(main) = main.or(folder.first("server.js app.js index.js index.ts")) {
@@ -152,5 +155,27 @@ impl Package {
             (false, _) => "",
         };
         Some(format!("{} run {name}{address}", self.manager))
+    }
+
+    /// The command of the workspace that has a server.
+    fn member(&self, folder: &Folder, facts: &mut Facts) -> Option<String> {
+        if self.manifest["workspaces"].is_null() && !folder.has("pnpm-workspace.yaml") {
+            return None;
+        }
+
+        let mut folders = Vec::new();
+        let mut lines = Vec::new();
+        for path in folder.named(MANIFEST) {
+            let member = Self::read(folder, path, facts);
+            let member = member.filter(|member| !member.uses("react-native"));
+            if let Some(line) = member.and_then(|member| member.server()) {
+                folders.push(Folder::parent(path).to_owned());
+                lines.push(line);
+            }
+        }
+
+        let chosen = facts.choose_web(&folders)?;
+        let line = &lines[folders.iter().position(|dir| *dir == chosen)?];
+        Some(format!("cd {} && exec {line}", quote(&chosen)))
     }
 }

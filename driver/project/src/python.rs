@@ -40,6 +40,7 @@ pub(crate) fn requirements(folder: &Folder) -> Vec<String> {
 }
 
 pub(super) fn read(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
+    // tidy: reads the manifests of Python
     let dependencies = &Dependencies::read(folder);
     let is_package = folder.mentions("pyproject.toml", &["[project]", "[build-system]"]);
     let manifest = folder.first(MANIFESTS).or(is_package.then_some("pyproject.toml"));
@@ -78,7 +79,6 @@ pub(super) fn read(folder: &Folder, found: &mut Installers, facts: &mut Facts) {
 }
 
 fn install(folder: &Folder, manifest: &str, found: &mut Installers, facts: &mut Facts) {
-    // tidy: reads the manifests of Python
     let (tool, command) = match manifest {
         "uv.lock" => ("uv", "uv sync --frozen --no-dev --link-mode=copy".to_owned()),
         "poetry.lock" => ("poetry", "poetry install --only main --no-root".to_owned()),

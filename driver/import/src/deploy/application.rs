@@ -217,7 +217,7 @@ impl Application<'_> {
             }
         } else if !line.is_empty() && !has_word(line, "PORT gunicorn") && !self.part.has("Procfile")
         {
-            facts.guess(WEB, check::PORT, "it listens on $PORT");
+            facts.guess(WEB, check::REAL_PORT, "it listens on $PORT");
         }
         vec![group, self.site.service(WEB, Some("127.0.0.1:${PORT:-5000}"))]
     }

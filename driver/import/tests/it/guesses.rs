@@ -123,7 +123,7 @@ fn resources_of_the_author_are_not_copied() {
 
 #[test]
 fn a_language_without_a_known_build_is_asked_for_a_dockerfile() {
-    for manifest in ["composer.json", "Cargo.toml", "mix.exs", "shop.csproj", "api/build.gradle"] {
+    for manifest in ["composer.json", "pom.xml", "mix.exs", "shop.csproj", "api/build.gradle"] {
         let error = project(&[(manifest, "{}")]).site_from(&[]).unwrap_err();
         assert_has(error.hint(), &["write a Dockerfile"]);
     }
@@ -236,4 +236,14 @@ fn frameworks_get_their_own_commands_variables_and_versions() {
     let next = r#"{"scripts": {"start": "next dev"}, "dependencies": {"next": "15"}, "engines": {"node": ">=24"}}"#;
     assert_site(&[("package.json", next)], &["\"next start -H", "Node >=24, which"], &[]);
     assert_site(&[IMAGE, ("requirements.txt", "rq")], &["RQ_REDIS_URL = "], &[]);
+}
+
+#[test]
+fn rust_hugo_and_a_workspace_need_no_dockerfile() {
+    assert_site(&[("Cargo.toml", "package.name = 'shop'")], &["\"target/release/shop\""], &[]);
+    assert_site(&[("hugo.toml", "")], &["hugo --baseURL https://shop.test/"], &[]);
+
+    let top = ("package.json", r#"{"workspaces": ["apps/*"]}"#);
+    let member = ("apps/web/package.json", r#"{"scripts": {"start": "node main.js"}}"#);
+    assert_site(&[top, member], &["cd apps/web && exec npm run start"], &[]);
 }

@@ -38,7 +38,7 @@ pub(super) fn inline_env_files(service: &mut Node, folder: &Folder, facts: &mut 
         let is_missing = !folder.has(&path);
         let example = env_files::example_of(folder, &path).filter(|_| is_missing);
         if let Some(example) = example {
-            facts.guess(example, check::VARIABLE, format!("its values stand in for {path}"));
+            facts.guess(example, check::INSTRUCTIONS, format!("its values stand in for {path}"));
         }
         if is_missing {
             item.put(&["path"], written.content);
@@ -217,7 +217,7 @@ fn setting(entry: &mut Node, facts: &mut Facts) {
         let own = meaning::for_production(&key, &value, &facts.domains).or(facts.own_url(&value));
         if let Some(own) = own.filter(|own| *own != value) {
             let file = entry.origin.path.display().to_string();
-            facts.guess(&file, check::VARIABLE, format!("{key}={own}"));
+            facts.guess(&file, check::INSTRUCTIONS, format!("{key}={own}"));
             entry.put_text(&[], own);
         }
         return;

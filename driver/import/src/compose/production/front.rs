@@ -36,7 +36,7 @@ pub(super) fn choose(root: &mut Node, folder: &Folder, facts: &mut Facts) -> Res
         let hint = "name a service with --web, and its port with --port";
         return Err(ImportError::hinted(message, hint));
     };
-    facts.guess(&file, check::PORT, format!("the site is {name} on port {port}"));
+    facts.guess(&file, check::REAL_PORT, format!("the site is {name} on port {port}"));
 
     let mut ports = BTreeMap::from([(name.clone(), Some(port))]);
     for other in all.iter().filter(|other| other.may_serve()) {

@@ -37,7 +37,6 @@ pub(crate) struct Stack {
 impl Stack {
     /// An override file is for development, so it is never read unasked.
     pub(crate) fn find(folder: &Folder, inputs: &Inputs) -> Result<Option<Self>> {
-        // tidy: reads a Compose file
         let built = Dockerfile::best(folder).pop().unwrap_or_default().path;
         let folders = format!(". docker deploy deployment {}", Folder::parent(&built));
         let is_compose = |path: &&str| {
