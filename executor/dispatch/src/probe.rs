@@ -95,12 +95,16 @@ impl Dispatcher {
         }
         task::spawn(async move {
             let answer = match shared.providers.get(&probing.provider).cloned() {
-                Some(throttled) => match run_probe(&shared, &throttled, &probing, options).await {
-                    ProbeAnswer::Failed(why) if detail == Detail::Listeners => {
+                Some(throttled) => {
+                    let answer = run_probe(&shared, &throttled, &probing, options).await;
+                    if detail == Detail::Listeners
+                        && let ProbeAnswer::Failed(why) = answer
+                    {
                         ProbeAnswer::Failed(with_listeners(&throttled, &probing, why).await)
+                    } else {
+                        answer
                     }
-                    answer => answer,
-                },
+                }
                 None => unknown("the provider does not exist"),
             };
             report_result(&shared, probing, answer);

@@ -5,7 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 use super::rotation::with_variables;
 use crate::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec, VolumeMount},
-    observed::{ClusterState, NodeRecord},
+    observed::{ClusterState, NodeRecord, ProviderState},
 };
 
 /// True if the deploy of `file` must not leave a database behind. `dev` replaces its nodes at each save.
@@ -27,7 +27,7 @@ pub fn writers<'a>(
         let next = target.group(&node.slot.group).filter(|next| next.count > 0)?;
 
         let provider = observed.providers().get(&node.spec.provider);
-        if node.outage().is_some() || provider.is_some_and(|seen| seen.is_blind()) {
+        if node.outage().is_some() || provider.is_some_and(ProviderState::is_blind) {
             return None;
         }
 

@@ -6,11 +6,12 @@ use super::{files::File, uses};
 
 const EXEMPT: [&str; 3] = ["checkpoint/os/", "executor/os/", "xtask/"];
 /// The paths in these files are those of a container or of a host, which always run Linux.
-const FOR_OTHER_MACHINES: [&str; 9] = [
+const FOR_OTHER_MACHINES: [&str; 10] = [
     "driver/doctor/src/server_gaps.rs",
     "driver/import/src/deploy/application.rs",
     "executor/docker/src/bootstrap/exec.rs",
     "executor/docker/src/factory.rs",
+    "executor/kubernetes/src/access/written.rs",
     "executor/kubernetes/src/factory.rs",
     "executor/kubernetes/src/platform/manifest.rs",
     "executor/kubernetes/src/pod/settings.rs",

@@ -293,7 +293,7 @@ impl Answer for query::WrittenFiles {
             self.groups.split(',').any(|name| name == group.group.as_str())
         });
 
-        let reports = written::ask(nodes, &providers).await;
+        let reports = driver_controller::snapshot::written_files(nodes, &providers).await;
         Ok(written::after_first_deploy(&reports, observed, shape))
     }
 

@@ -16,3 +16,6 @@ pub(crate) mod resources;
 pub(crate) mod run_view;
 mod schedules;
 mod supply;
+mod written;
+
+pub use written::written_files;

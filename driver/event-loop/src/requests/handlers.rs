@@ -11,7 +11,6 @@ use driver_mailbox::message::{Checked, DeferredApply, Message, Request, Responde
 use driver_planner::plan::{
     deploy::FollowedTags,
     prerequisites::{Checks, MissingPrerequisite},
-    written,
 };
 use driver_protocol::{
     Accepted, Change, DevEnd, Edit, Plan, Refusal, RefusalKind,
@@ -79,7 +78,10 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         let (found, warnings) = looked_up.await.map_err(interrupted)?;
         job.add_warnings(warnings);
         job.set_images(found)?;
-        job.add_warnings(written::ask(job.replaced_nodes(), &access.providers()).await);
+        job.add_warnings(
+            driver_controller::snapshot::written_files(job.replaced_nodes(), &access.providers())
+                .await,
+        );
 
         let (sender, verdicts) = oneshot::channel();
         verify(job.images.to_verify(), Box::new(|verdicts| drop(sender.send(verdicts))));
@@ -213,7 +215,8 @@ pub(crate) fn check_prerequisite(
             let providers = cx.dispatcher.access().providers();
             #[expect(clippy::disallowed_methods, reason = "each provider has its own timeout")]
             task::spawn(async move {
-                let written = Some(written::ask(nodes, &providers).await);
+                let written =
+                    Some(driver_controller::snapshot::written_files(nodes, &providers).await);
                 send(Ok(Checks { written, ..checked }));
             });
         }

@@ -99,12 +99,12 @@ impl SimProvider {
             shared.with(|sim| sim.setup().is_some_and(|setup| setup.database.is_some()));
         Self {
             shared,
-            has_databases,
             process,
             name,
             capabilities,
             handler,
             is_cluster,
+            has_databases,
             worker,
             hosts,
             machines,

@@ -97,7 +97,6 @@ pub(crate) async fn listeners(cluster: &Cluster, pod: &str) -> Option<Vec<Socket
     let argv = ["cat", "/proc/net/tcp", "/proc/net/tcp6"];
     let tables = output(cluster, pod, &argv, Instant::now() + TIMEOUT).await;
     let tables = String::from_utf8_lossy(&tables);
-    // tidy: reads the kernel's table of sockets
     tables.contains("local_address").then(|| executor_os::listeners::parse(tables.lines()))
 }
 

@@ -1,10 +1,8 @@
-//! Asks providers for the files of nodes, and sums up their reports by group.
+//! Chooses the nodes to ask for their files, and sums up the reports by group.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
-use executor_plugin::{
-    ContainerFiles, KeptPath, Provider, Replaced, Warning, Written, WrittenFiles,
-};
+use executor_plugin::{ContainerFiles, KeptPath, Replaced, Warning, Written, WrittenFiles};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId, ProviderName, ResourceName},
@@ -49,19 +47,6 @@ fn can_fill(node: &NodeSpec, volume: &ResourceName, target: &ClusterShape) -> bo
 
 fn host_of(node: &NodeSpec) -> Option<String> {
     node.location()?.site
-}
-
-pub async fn ask(
-    nodes: Nodes,
-    providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
-) -> Vec<Warning> {
-    let mut all = Vec::new();
-    for (name, nodes) in nodes {
-        if let Some(warnings) = providers.get(&name).and_then(|found| found.abilities().warnings) {
-            all.extend(warnings.written(nodes).await);
-        }
-    }
-    all
 }
 
 /// Where a group's nodes have written their files.

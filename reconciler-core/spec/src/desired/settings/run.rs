@@ -23,6 +23,7 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of the file")]
 pub struct RunSettings {
     /// The limits on concurrent effects.
     #[serde(skip_serializing_if = "is_default")]
