@@ -90,7 +90,7 @@ pub fn restore(
     } else {
         with_later_variables(observed, [live, &target], rollback)
     };
-    Ok(with_later_volumes(observed, [live, &target]))
+    with_later_volumes(observed, [live, &target]).map_err(NoRollback::Shape)
 }
 
 /// The next generation of `live`, in which the groups have their earlier code. Counts stay.

@@ -4,7 +4,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use super::rotation::with_variables;
 use crate::{
-    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec, VolumeMount},
+    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec, ShapeError, VolumeMount},
     observed::{ClusterState, NodeRecord, ProviderState},
 };
 
@@ -64,9 +64,10 @@ pub fn same_directory(one: &NodeSpec, other: &NodeSpec) -> bool {
 pub(super) fn with_later_volumes(
     observed: &ClusterState,
     [live, target]: [&ClusterShape; 2],
-) -> ClusterShape {
+) -> Result<ClusterShape, ShapeError> {
+    let mut shape = target.clone();
     if !live.run_settings().keep_databases {
-        return target.clone();
+        return Ok(shape);
     }
 
     let mut specs = Vec::new();
@@ -85,13 +86,23 @@ pub(super) fn with_later_volumes(
         let mut mounts = group.spec.volume_mounts();
         let mut later = present.spec.volume_mounts();
         later.retain(|new| !new.read_only && mounts.iter().all(|old| !overlaps(old, new)));
-        if !later.is_empty() {
-            mounts.append(&mut later);
-            let spec = NodeSpec::clone(&group.spec).with_volume_mounts(&mounts);
-            specs.push((group.group.clone(), Arc::new(spec)));
+        if later.is_empty() {
+            continue;
+        }
+        mounts.append(&mut later);
+        let spec = NodeSpec::clone(&group.spec).with_volume_mounts(&mounts);
+        specs.push((group.group.clone(), Arc::new(spec)));
+
+        // The earlier count or surge would wait for ever for a volume that admits one node.
+        let mut fitted = RunNodeGroupSpec { count: present.count, ..(**group).clone() };
+        Arc::make_mut(&mut fitted.policy).update.clone_from(&present.policy.update);
+        if fitted != **group {
+            let settings = shape.settings(&group.group).cloned().unwrap_or_default();
+            shape = shape.with_group(fitted)?.at_generation(target.generation);
+            shape = shape.with_settings(&group.group, settings);
         }
     }
-    if specs.is_empty() { target.clone() } else { with_variables(target, specs) }
+    Ok(if specs.is_empty() { shape } else { with_variables(&shape, specs) })
 }
 
 fn overlaps(one: &VolumeMount, other: &VolumeMount) -> bool {
