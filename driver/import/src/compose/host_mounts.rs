@@ -35,7 +35,7 @@ const DATA_NAMES: &str = "data log logs media storage uploads";
 // What became of a mount.
 const CODE: &str =
     "is taken for code, which comes from the image; `up` lists any files that nodes write there";
-const MISSING: &str = "is not mounted: it is missing, too large or outside the project; put it on the host and write its absolute path in `boot.mounts`, or COPY it in a Dockerfile";
+const MISSING: &str = "is not mounted: it is missing, too large or outside the project; if it holds data, give it a volume in `boot.volumes`, or else put it on the host and write its absolute path in `boot.mounts`, or COPY it in a Dockerfile";
 const SETTINGS: &str = "is taken for settings, which each deploy sends without untracked secrets; if the program writes there, give it a volume in `boot.volumes`";
 const PLACEHOLDER: &str = "is not mounted: it is empty; if the program writes to it, add it to `boot.volumes` with `:file`";
 
