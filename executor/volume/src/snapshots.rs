@@ -120,11 +120,14 @@ impl Snapshots {
         // Without its description, a directory that is half deleted is listed as damaged.
         remove(&archive)?;
         remove(&archive.with_extension("json"))?;
-        if let Some(real) = if_found(fs::canonicalize(&directory))? {
+
+        // A restore links to `.VOLUME.NAME` on another disk. Of any other link, only the link goes.
+        if let Ok(real) = fs::read_link(&directory)
+            && real.extension().is_some_and(|end| end == name)
+        {
             remove_tree(&real).map_err(cannot("delete", &real))?;
         }
-        remove(&directory)?;
-        Ok(())
+        Ok(remove_tree(&directory).map_err(cannot("delete", &directory))?)
     }
 
     /// The file `PREFIX-N`, with a number above those in use.
