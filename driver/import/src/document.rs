@@ -198,6 +198,7 @@ fn escaped(text: &str) -> Option<String> {
     let escape = |c: char| match c {
         '"' | '\\' | '\n' | '\t' | '\r' => c.escape_default().to_string(),
         c if is_visible(c) => c.to_string(),
+        c if c <= '\u{ffff}' => format!("\\u{:04X}", u32::from(c)),
         c => format!("\\U{:08X}", u32::from(c)),
     };
     let inner: String = text.chars().map(escape).collect();
