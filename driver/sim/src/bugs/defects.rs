@@ -287,6 +287,8 @@ defects! {
     StrictIgnored => "rollback-is-exact",
     /// The file's `deploy.keep_databases` is not read.
     DatabaseIgnored => "database-kept",
+    /// `rollback` deploys the file.
+    RollbackDeploys => "database-blocks-no-repair",
     /// `history` says that each rollback has returned to the first release.
     NumberMisreported => "numbers-are-true",
     /// A provider does not report that a new workload has crashed.

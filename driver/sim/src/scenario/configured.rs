@@ -21,6 +21,9 @@ impl Script {
         if seed % 4 == 1 {
             return super::plots::generate(seed);
         }
+        if seed % 128 == 31 {
+            return super::plots::stray_database(seed);
+        }
         if seed % 16 == 3 {
             return super::releases::series(seed);
         }

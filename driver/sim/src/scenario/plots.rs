@@ -38,6 +38,30 @@ const UNFIT: &str = HOSTS[2].0;
 
 /// Every fourth seed has a plot, and those seeds take the plots in turn.
 pub(super) fn generate(seed: u64) -> Script {
+    with_plot(seed, PLOTS[small(seed / 4 % PLOTS.len() as u64) as usize])
+}
+
+/// A release makes a database outside a volume. Another group is still deployed, but the next code of
+/// its own is refused. A restart and a rollback are not.
+pub(super) fn stray_database(seed: u64) -> Script {
+    with_plot(seed, |plot| {
+        for name in [DB, WEB] {
+            let group = plot.service(name, "strict");
+            plot.add_group(group);
+        }
+        plot.setup.shipped = Some(WEB.to_owned());
+        plot.setup.database = Some(1);
+
+        plot.wait(20..25).deploy(&[WEB], 1);
+        plot.wait(50..60).deploy(&[DB], 1);
+        plot.wait(30..40).act(Action::Edit(WEB.to_owned(), Some(3)));
+        plot.wait(1..5).command(Command::Up);
+        plot.wait(10..20).command(Command::RollingRestart(WEB.to_owned()));
+        plot.wait(30..40).command(Command::Restore(None));
+    })
+}
+
+fn with_plot(seed: u64, write: fn(&mut Plot)) -> Script {
     let scenario = Scenario { seed, bug: None, groups: Vec::new(), inputs: Vec::new() };
     let mut plot = Plot {
         script: scenario.into(),
@@ -45,7 +69,7 @@ pub(super) fn generate(seed: u64) -> Script {
         rng: Rng::new(seed, "plot"),
         now: 0,
     };
-    PLOTS[small(seed / 4 % PLOTS.len() as u64) as usize](&mut plot);
+    write(&mut plot);
 
     let Plot { mut script, setup, mut rng, now } = plot;
     let Scenario { groups, inputs, .. } = &mut script.scenario;

@@ -268,6 +268,9 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Restore(None) if sim.defect == Some(Defect::RollbackTooFar) => {
             Edit::Restore { groups: Vec::new(), to: Some(1) }
         }
+        Command::Restore(_) if sim.defect == Some(Defect::RollbackDeploys) => {
+            return change(sim, &Command::Up, state);
+        }
         Command::Restore(to) => Edit::Restore { groups: Vec::new(), to: *to },
         Command::RestoreGroup(group) => {
             Edit::Restore { groups: vec![group.parse().ok()?], to: None }

@@ -81,3 +81,14 @@ fn a_deploy_leaves_no_database_behind() {
     let steps = json!([[30, {"revise": ["web", 1]}], [90, {"revise": ["web", 3]}]]);
     assert_found("database-ignored", script(&json!({}), &setup, &steps));
 }
+
+#[test]
+fn a_database_refuses_no_rollback() {
+    let setup = json!({"shipped": "web", "database": 1});
+    let steps = json!([
+        [30, {"revise": ["web", 1]}],
+        [90, {"edit": ["web", 3]}],
+        [95, {"command": {"restore": null}}],
+    ]);
+    assert_found("rollback-deploys", script(&json!({}), &setup, &steps));
+}
