@@ -129,7 +129,7 @@ fn a_database_beside_the_code_gets_a_volume_for_that_file() {
         let rest = "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\natomic = true\nstrict = true\nkeep_databases = true\n";
         let rest = if more.is_empty() { &rest[rest.find("[deploy]").unwrap() - 1..] } else { rest };
         // A rollback must not restore the surge, which the volume rules out.
-        let surge = if more.is_empty() { "policy.update.max_surge = 1" } else { "" };
+        let surge = if more.is_empty() { "[group.db.policy.update]\nmax_surge = 1" } else { "" };
         let db = group("db", 1, &command, surge);
         fleet.world.write(&(provider("networks = ['none']") + &db + rest));
         fleet.world.expect(exit, &["up", "FILE", "--yes"]).err

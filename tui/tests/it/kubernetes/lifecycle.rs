@@ -81,7 +81,7 @@ fn plan_names_the_files_that_a_pod_would_lose() {
             world.run(&["plan"]).out.contains("/srv/uploads")
         });
 
-        let guarded = "deploy.keep_databases = true";
+        let guarded = "[deploy]\nkeep_databases = true";
         write(&world, &format!("{guarded}\n[group.web]\n{POD}\nboot.env.VERSION = 2\n"));
         world.expect(0, &["plan"]);
         let database = r"printf 'SQLite format 3\000 and its pages' >/srv/rows";
