@@ -184,7 +184,7 @@ impl Source {
 
     /// The newest other scheduled backup that has files and is whole.
     pub(super) async fn newest_good(&self, context: &Context, target: &Target) -> Option<Self> {
-        // The user is told about the bad archive in any case.
+        // The error names the bad archive in any case.
         let listed = scheduled(context, target).await.ok()??;
         for path in listed.with_files.into_iter().map(PathBuf::from) {
             if path != self.shown
