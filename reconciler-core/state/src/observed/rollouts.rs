@@ -128,7 +128,12 @@ impl ClusterState {
         for rollout in self.rollouts.values_mut() {
             let latest = now.after(rollout.patience);
             rollout.deadline = rollout.deadline.map(|at| at.min(latest));
-            rollout.since = rollout.since.min(now);
+
+            // The times of nodes are clamped to `now`. Those that became ready in this update must
+            // stay later than its start, or they would pass for old nodes, which need no proof.
+            if rollout.since > now {
+                rollout.since = Timestamp::from_millis(now.as_millis().saturating_sub(1));
+            }
         }
     }
 }
