@@ -12,6 +12,7 @@ pub const SURVEY: &str = "echo; echo \"user=$(id -un)\"; echo \"uid=$(id -u)\"; 
     [ -d /run/systemd/system ] && echo systemd=yes; \
     [ -e \"/var/lib/systemd/linger/$(id -un)\" ] && echo lingers=yes; \
     [ -e \"/etc/systemd/system/user@$(id -u).service.d/wait-for-levelhead.conf\" ] && echo waits=yes; \
+    [ -d \"/run/user/$(id -u)\" -a ! -S \"/run/user/$(id -u)/bus\" ] && echo lacks_bus=yes; \
     PATH=$PATH:/usr/sbin command -v dockerd >/dev/null && echo engine=yes; \
     [ -e /snap/bin/docker -o -d /var/snap/docker ] && echo snap=yes; \
     [ -w /var/run/docker.sock ] && echo socket=yes; \
@@ -156,7 +157,9 @@ impl Needs {
         if self.lingering && !is_root && facts.has("systemd") && !facts.has("lingers") {
             gaps.push(Gap::Lingering);
         }
-        if !is_root && facts.has("systemd") && !(facts.has("lingers") && facts.has("waits")) {
+        // A bus that was installed after the login's systemd started is not running yet.
+        let can_wait = facts.has("lingers") && facts.has("waits") && !facts.has("lacks_bus");
+        if !is_root && facts.has("systemd") && !can_wait {
             gaps.push(Gap::OrderlyStop);
         }
         if self.meets_firewall(facts) {
@@ -240,7 +243,7 @@ fn commands(gaps: &[Gap], facts: &Facts<'_>, is_root: bool) -> Vec<String> {
             Gap::Lingering => {}
             Gap::OrderlyStop => {
                 let uid = shell_words::quote(facts.get("uid"));
-                if facts.lacks(SESSIONS) || facts.lacks(USER_BUS) {
+                if facts.lacks(SESSIONS) || facts.lacks(USER_BUS) || facts.has("lacks_bus") {
                     packages.extend([SESSIONS, "dbus", USER_BUS]);
                     later.push("systemctl start dbus".to_owned());
                     // The login's systemd may be running already.
@@ -355,6 +358,16 @@ mod tests {
         };
         assert!(!passes("mkdir certs"));
         assert!(passes("echo >certs/ca-certificates.crt"));
+    }
+
+    #[test]
+    fn a_user_bus_that_was_installed_but_not_started_is_a_gap() {
+        let prepared = "uid=7\nsystemd=yes\nlingers=yes\nwaits=yes\nsystem=debian";
+        assert_eq!(findings(&Needs::default(), prepared).gaps, []);
+
+        let found = findings(&Needs::default(), &format!("{prepared}\nlacks_bus=yes"));
+        assert_eq!(found.gaps, [Gap::OrderlyStop]);
+        assert!(found.commands.iter().any(|line| line.contains("start dbus.service")));
     }
 
     #[test]
