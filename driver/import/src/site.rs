@@ -88,10 +88,13 @@ impl Site {
                 let message = format!("{address} is given twice");
                 return Err(ImportError::hinted(message, "remove one --host"));
             }
-            let is_new = hosts.iter().all(|(known, _)| known != host);
-            let is_usable = is_word(host, "") && host.len() < 64 && is_new;
-            let name = if is_usable { host.to_owned() } else { format!("host_{number}") };
-            hosts.push((name, address.clone()));
+
+            // A host's data is found by its name, which must therefore outlast its address.
+            let is_alias = is_word(host, "") && host.len() < 64 && !host.contains('.');
+            let numbered = (number..).map(|number| format!("web{number}"));
+            let mut names = is_alias.then(|| host.to_owned()).into_iter().chain(numbered);
+            let name = names.find(|name| hosts.iter().all(|(known, _)| known != name));
+            hosts.push((name.unwrap_or_default(), address.clone()));
         }
 
         let domains: Vec<_> = domains.iter().map(|domain| ascii_domain(domain)).collect();

@@ -7,10 +7,21 @@ use driver_project::{
 };
 use reconciler_core::tree::CollectTree as _;
 
+/// The password is set at each start, because the data and its backups may have an earlier one.
 const POSTGRES: &str = r#"shape.image = "postgres:17"
+boot.command = ["sh", "-ec", '''
+docker-ensure-initdb.sh
+version=$(cat "$PGDATA/PG_VERSION")
+if [ "$version" != "$PG_MAJOR" ]; then
+  echo "error: this data needs shape.image = \"postgres:$version\"; to upgrade, dump it there and load the dump" >&2
+  exit 1
+fi
+printf 'ALTER ROLE app PASSWORD $pw$%s$pw$\n' "$POSTGRES_PASSWORD" | gosu postgres postgres --single postgres >/dev/null
+exec docker-entrypoint.sh postgres
+''']
 boot.ports = { sql = 5432 }
 boot.volumes = ["postgres:/var/lib/postgresql/data"]
-boot.env = { POSTGRES_USER = "app", POSTGRES_DB = "app" }
+boot.env = { POSTGRES_USER = "app", POSTGRES_DB = "app", PGUSER = "app" }
 boot.stop_signal = "INT"
 policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -U app", interval = "1s" }
 "#;
@@ -24,8 +35,17 @@ if [ ! -d data ]; then
   echo 'CREATE DATABASE app' | "$bin/postgres" --single -D new postgres
   mv new data
 fi
-exec "/usr/lib/postgresql/$(cat data/PG_VERSION)/bin/postgres" -D data -h 127.0.0.1 -p {port} -k ""
+version=$(cat data/PG_VERSION)
+postgres=/usr/lib/postgresql/$version/bin/postgres
+if [ ! -x "$postgres" ]; then
+  echo "error: this data needs the package postgresql-$version; install it from apt.postgresql.org" >&2
+  exit 1
+fi
+printf 'ALTER ROLE app PASSWORD $pw$%s$pw$\n' "$POSTGRES_PASSWORD" | "$postgres" --single -D data postgres >/dev/null
+exec "$postgres" -D data -h 127.0.0.1 -p {port} -k ""
 ''']
+boot.env = { PGHOST = "127.0.0.1", PGPORT = "{port}", PGUSER = "app" }
+boot.secret_env.PGPASSWORD = "env:POSTGRES_PASSWORD"
 boot.ports = ["sql"]
 boot.volumes = ["postgres"]
 boot.workdir = "{volume:postgres}"
@@ -35,13 +55,22 @@ policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -p {port} -U app", i
 "#;
 
 const MARIADB: &str = r#"shape.image = "mariadb:11.4"
+boot.command = ["sh", "-ec", '''
+unset MYSQL_PWD
+if [ ! -d /var/lib/mysql/mysql ]; then
+  exec docker-entrypoint.sh mariadbd
+fi
+password=$(printenv MARIADB_PASSWORD | sed "s/['\\]/&&/g")
+printf "ALTER USER %s IDENTIFIED BY '%s';\n" app "$password" root@localhost "$password" >/tmp/password.sql
+exec docker-entrypoint.sh mariadbd --init-file=/tmp/password.sql
+''']
 boot.ports = { sql = 3306 }
 boot.volumes = ["mariadb:/var/lib/mysql"]
 boot.env = { MARIADB_USER = "app", MARIADB_DATABASE = "app", MARIADB_ROOT_HOST = "localhost" }
 boot.secret_env.MARIADB_ROOT_PASSWORD = "env:MARIADB_PASSWORD"
+boot.secret_env.MYSQL_PWD = "env:MARIADB_PASSWORD"
 boot.stop_signal = "TERM"
-policy.probes.readiness.exec = ["sh", "-c", 'MYSQL_PWD="$MARIADB_PASSWORD" mariadb -h 127.0.0.1 -u app -e "DO 1"']
-policy.probes.readiness.interval = "1s"
+policy.probes.readiness = { exec = "mariadb -h 127.0.0.1 -u app -e 'DO 1'", interval = "1s" }
 "#;
 
 const REDIS: &str = r#"shape.image = "redis:7.2"
