@@ -42,7 +42,7 @@ impl Handle {
 
     pub(super) async fn exec_in_node(
         &self,
-        request: ExecRequest,
+        mut request: ExecRequest,
         io: ExecIo,
     ) -> Result<(LogicalNodeId, Running), Refusal> {
         // This waits until the providers have been listed.
@@ -50,6 +50,10 @@ impl Handle {
         let snapshot = self.published().borrow().clone();
         let (record, node) = choose(&snapshot, &request.subject)?;
         let (slot, provider) = (node.request.slot.clone(), node.request.spec.provider.clone());
+        if request.forward_to == Some(ExecRequest::FIRST_PORT) {
+            request.forward_to = Some(first_port(record)?);
+        }
+
         let text = describe(&request, &slot.group, &self.reach().secrets);
         let is_shell = request.command.is_empty();
         let argv = if is_shell { SHELL.map(str::to_owned).to_vec() } else { request.command };
@@ -150,6 +154,17 @@ pub(super) fn choose<'a>(
             Refusal { hint, ..refuse(RefusalKind::Unavailable, text) }
         },
     )
+}
+
+/// The port on which the node's program listens. A container's host may publish it as another.
+fn first_port(node: &NodeRecord) -> Result<u16, Refusal> {
+    let assigned = |name: &String| node.stage.endpoint()?.ports.get(name).copied();
+    let name = node.spec.boot.ports.first();
+    name.and_then(|name| node.spec.port(name).port.or_else(|| assigned(name))).ok_or_else(|| {
+        let slot = &node.slot;
+        refuse(RefusalKind::Invalid, format!("{slot} has no port in `boot.ports`"))
+            .with_hint(format!("levelhead port {slot} PORT --forward"))
+    })
 }
 
 /// The text of the event. Secrets are redacted before quoting, which could change them.

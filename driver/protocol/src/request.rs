@@ -110,6 +110,10 @@ pub struct ExecRequest {
 }
 
 impl ExecRequest {
+    /// As `forward_to`, it stands for the first port that the node declares.
+    #[doc(hidden)]
+    pub const FIRST_PORT: u16 = 0;
+
     /// A command without a terminal.
     pub const fn new(subject: String, command: Vec<String>, who: String) -> Self {
         Self {

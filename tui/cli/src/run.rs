@@ -351,9 +351,9 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
             runtime.block_on(Box::pin(tui_dev::run(target, &args, console))).map(ExitCode::from)
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
-        RunVerb::Inspect(InspectVerb::Port(Port { name, number: Some(port), .. })) => {
+        RunVerb::Inspect(InspectVerb::Port(Port { name, number, forward: true, .. })) => {
             let options = target.global.to_options(target.file);
-            tui_exec::forward::run(&name, port, &options, target.global.json).map(ExitCode::from)
+            tui_exec::forward::run(&name, number, &options, target.global.json).map(ExitCode::from)
         }
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Cp(args) => {

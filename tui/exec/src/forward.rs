@@ -1,4 +1,4 @@
-//! `levelhead port NODE PORT --forward`: passes connections through one `levelhead exec`, and so works
+//! `levelhead port NODE [PORT] --forward`: passes connections through one `levelhead exec`, and so works
 //! wherever that does.
 
 use std::{
@@ -10,6 +10,7 @@ use std::{
     thread,
 };
 
+use driver_protocol::ExecRequest;
 use executor_kit::forward::Tunnel;
 use serde_json::json;
 use tui_session::output::{
@@ -18,9 +19,16 @@ use tui_session::output::{
 };
 
 /// Listens on this machine until the node is gone. `options` select the run. Returns the exit code.
-pub fn run(node: &str, port: u16, options: &[OsString], is_json: bool) -> Result<u8, Failure> {
-    forward(node, port, options, is_json).map_err(|error| {
-        Failure::new(Exit::Unavailable, format!("cannot forward port {port} of {node}: {error}"))
+pub fn run(
+    node: &str,
+    port: Option<u16>,
+    options: &[OsString],
+    is_json: bool,
+) -> Result<u8, Failure> {
+    let target = port.map_or_else(|| node.to_owned(), |port| format!("port {port} of {node}"));
+    let port = port.unwrap_or(ExecRequest::FIRST_PORT);
+    forward(node, port, &target, options, is_json).map_err(|error| {
+        Failure::new(Exit::Unavailable, format!("cannot forward {target}: {error}"))
     })
 }
 
@@ -37,7 +45,13 @@ fn listen(port: u16, held: u32) -> io::Result<TcpListener> {
     if any.local_addr()?.port() == port { bind(0) } else { Ok(any) }
 }
 
-fn forward(node: &str, port: u16, options: &[OsString], is_json: bool) -> io::Result<u8> {
+fn forward(
+    node: &str,
+    port: u16,
+    target: &str,
+    options: &[OsString],
+    is_json: bool,
+) -> io::Result<u8> {
     let mut command = Command::new(executor_os::executable::running());
     command.arg("exec").args(options).args(["-T", "--forward-to", &port.to_string(), "--", node]);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
@@ -51,7 +65,9 @@ fn forward(node: &str, port: u16, options: &[OsString], is_json: bool) -> io::Re
         } else {
             address.to_string()
         });
-        print::note(format!("forwarding it to port {port} of {node}; Ctrl-C ends that, and a rented machine is kept until then"));
+        print::note(format!(
+            "forwarding it to {target}; Ctrl-C ends that, and a rented machine is kept until then"
+        ));
         let tunnel = Arc::clone(&tunnel);
         let accept = move || {
             for (number, socket) in (1..u32::MAX).zip(listener.incoming()) {

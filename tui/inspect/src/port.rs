@@ -19,12 +19,12 @@ pub struct Port {
     /// A service such as `web`, or with --forward a node such as `train-0`.
     #[arg(value_name = "SERVICE|NODE")]
     pub name: String,
-    /// A port on which a program in the node listens.
+    /// A port on which a program in the node listens, by default its first one in `boot.ports`.
     #[arg(value_name = "PORT", requires = "forward", value_parser = clap::value_parser!(u16).range(1..))]
     pub number: Option<u16>,
     /// Listen on this machine, and pass connections on to PORT until Ctrl-C.
-    #[arg(long, requires = "number")]
-    forward: bool,
+    #[arg(long)]
+    pub forward: bool,
     #[command(flatten)]
     pub file: FileFlag,
 }
