@@ -94,6 +94,16 @@ pub(crate) enum Verb {
         #[arg(long, value_name = "PATH")]
         binary: Option<std::path::PathBuf>,
     },
+    /// Kill a qemu guest during deploys, backups and restores, and check what its disk keeps; needs root
+    PowerCuts {
+        #[arg(default_value_t = 30)]
+        cuts: u32,
+        #[arg(long, default_value_t = 1)]
+        seed: u32,
+        /// A levelhead binary [default: a new build]
+        #[arg(long, value_name = "PATH")]
+        binary: Option<std::path::PathBuf>,
+    },
     /// Run examples/demo.sh: the console on a temporary run, slowed down
     Demo,
     /// Record the console on the shop example, as the README's animated image

@@ -64,6 +64,9 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Mac { link: true } => mac::link(&shell),
         Verb::Semver => released::semver(&shell),
         Verb::Kubernetes => long::kubernetes(&shell),
+        Verb::PowerCuts { cuts, seed, binary } => {
+            long::power_cuts(&shell, cuts, seed, binary.as_deref())
+        }
         Verb::Systemd { vm, binary } => long::systemd(&shell, vm, binary),
         Verb::Upgrade(args) => released::upgrade(&shell, &args),
         Verb::Demo => shell.run(&Cmd::new("sh examples/demo.sh")),

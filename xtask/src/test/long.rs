@@ -92,6 +92,17 @@ pub(crate) fn systemd(shell: &Shell, is_vm: bool, binary: Option<PathBuf>) -> Re
     shell.run(&Cmd::new("xtask/systemd/run.sh").args([binary.display()]).args([mode]))
 }
 
+pub(crate) fn power_cuts(
+    shell: &Shell,
+    cuts: u32,
+    seed: u32,
+    binary: Option<&std::path::Path>,
+) -> Result<()> {
+    shell.require("qemu-system-x86_64")?;
+    let binary = shell.levelhead(binary, "dev")?;
+    shell.run(&Cmd::new("xtask/power/cuts.sh").args([binary.display()]).args([cuts, seed]))
+}
+
 /// Runs the official client against the mock of Vast.ai, in a namespace that reaches nothing else.
 pub(crate) fn vast_cli(shell: &Shell) -> Result<()> {
     let is_installed = shell.succeeds(&Cmd::new("sh -c").args(["command -v vastai"]));
