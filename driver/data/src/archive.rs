@@ -104,7 +104,10 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
                 && Path::new(&old.path).parent() == Path::new(&archive.path).parent()
         });
         kept.push(archive);
-        let pruning = spawn_blocking(move || (destination.prune(&permit, &mut kept, keep), kept));
+        let reversion = job.record.reverted.get(&work.volume).cloned();
+        let pruning = spawn_blocking(move || {
+            (destination.prune(&permit, &mut kept, keep, reversion.as_ref()), kept)
+        });
         let pruned;
         (pruned, kept) = pruning.await?;
         problem = problem.or(pruned.err());

@@ -6,7 +6,7 @@ use executor_plugin::permit::Permit;
 use executor_volume::{
     ArchiveInfo, HostPath, Volume, VolumeError, VolumeStore, create_private_dir,
 };
-use reconciler_core::{backup, desired::BackupFile};
+use reconciler_core::{backup, desired::BackupFile, run_record::Reversion};
 
 use crate::error::DataError;
 
@@ -55,6 +55,7 @@ impl Destination {
         permit: &Permit,
         archives: &mut Vec<BackupFile>,
         keep: u32,
+        reversion: Option<&Reversion>,
     ) -> Result<(), DataError> {
         let mut intact = Vec::new();
         let mut result = Ok(());
@@ -66,7 +67,7 @@ impl Destination {
             }
         }
 
-        for BackupFile { path, .. } in backup::expired(&intact, keep) {
+        for BackupFile { path, .. } in backup::expired(&intact, keep, reversion) {
             permit.check()?;
             self.delete(Path::new(&path))
                 .map_err(|source| DataError::Delete { path: path.clone(), source })?;

@@ -13,6 +13,8 @@ use crate::{after::AfterError, before::BeforeError};
 pub enum DataError {
     #[error("the run has no such scheduled backup")]
     Undeclared,
+    #[error("only the run's driver can record that")]
+    NeedsDriver,
     #[error("the driver has no home directory")]
     NoHome,
     #[error("cannot resolve `to`: {0}")]
@@ -74,6 +76,7 @@ impl DataError {
             Self::Volume(VolumeError::Busy(_)) => DataFailure::Busy,
             Self::Volume(VolumeError::Incomplete(_)) | Self::SlotData(_) => DataFailure::Incomplete,
             Self::NoHome
+            | Self::NeedsDriver
             | Self::Directory(_)
             | Self::OtherBackend(_)
             | Self::Write { .. }

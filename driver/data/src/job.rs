@@ -100,6 +100,7 @@ impl Job {
         let place = |path| ArchivePlace { host: work.file_host.clone(), path: path_of(path) };
         match &work.action {
             VolumeAction::ScheduledBackup => Err(DataError::Undeclared),
+            VolumeAction::Snapshot(_) if work.keeps_current => Err(DataError::NeedsDriver),
             VolumeAction::Snapshot(path) if work.deletes_snapshot => {
                 let (store, volume) = self.open(work)?;
                 let at = place(path);

@@ -1,6 +1,6 @@
 //! Connects the runner to the controller and the journal.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use driver_controller::{backend::Providers, options::Options};
 use driver_mailbox::message::Message;
@@ -35,8 +35,19 @@ pub struct WorkState {
     pub etcd: Option<checkpoint::etcd::Cluster>,
     /// The answer of a host that knows this driver to be replaced.
     pub replaced_by: Option<Expulsions>,
+    /// Set if the driver ends because its server comes from a snapshot.
+    pub early_end: Arc<OnceLock<EarlyEnd>>,
     pub(crate) preparations: Preparations,
     has_forgotten_hosts: bool,
+}
+
+/// The next step for the process of a driver whose server comes from a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EarlyEnd {
+    /// It starts again, and so reads the journal and the secrets anew.
+    Restart,
+    /// It exits, and shows this reason.
+    Refuse(String),
 }
 
 impl WorkState {
@@ -59,6 +70,7 @@ impl WorkState {
             has_new_condition: false,
             etcd: None,
             replaced_by: None,
+            early_end: Arc::default(),
             preparations: Preparations::default(),
             has_forgotten_hosts: false,
         }

@@ -9,6 +9,7 @@ use reconciler_core::{durable::Durable, effect::Intent, observed::gateways::Mach
 use super::{
     expulsions::{self, Told},
     journal_copies::{self, Copies},
+    reverted,
     revocations::Revocations,
     standing_orders::Given,
 };
@@ -45,6 +46,7 @@ impl Feature for HostFeature {
             event_loop.catch_up();
             expulsions::record_recovery(&mut event_loop.cx, recovery);
         }
+        reverted::record_own(&mut event_loop.cx);
     }
 
     fn advance(&self, cx: &mut Context) {
@@ -53,6 +55,7 @@ impl Feature for HostFeature {
 
     fn before_survey(&self, cx: &mut Context) {
         expulsions::follow(cx);
+        reverted::forget_deleted(cx);
         journal_copies::check_overdue(cx);
     }
 

@@ -6,7 +6,7 @@
 
 use std::{
     cell::Cell,
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs, io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -15,7 +15,10 @@ use std::{
 
 use checkpoint::sqlite::maintenance::backup::{self, BackupError};
 use driver_config::{delivered::Delivered, fingerprints::Fingerprints};
-use driver_event_loop::{EventLoop, context::Context};
+use driver_controller::options::Options;
+use driver_event_loop::{EventLoop, context::Context, work_state::EarlyEnd};
+use driver_mailbox::message::{Message, StopReason};
+use driver_relocation::steps::reversion::has_host_reverted;
 use driver_work::{Basis, Due, Failure, Mark, Task, Work};
 use executor_plugin::{
     Provider, Sites,
@@ -37,7 +40,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use crate::feature::Hosts;
+use crate::{feature::Hosts, reverted};
 
 /// The number of hosts that get a copy.
 const COPIES: usize = 2;
@@ -69,6 +72,8 @@ pub(crate) struct Copies {
     due_at: Cell<Option<Instant>>,
     /// The hosts that have turned out to be the driver's own machine.
     pub(super) own_hosts: BTreeSet<Machine>,
+    /// The copy that each host has acknowledged to this driver.
+    stored: BTreeMap<Machine, CopyInfo>,
     is_enabled: bool,
     waiting_jobs: Vec<WaitingJob>,
 }
@@ -83,6 +88,8 @@ struct WaitingJob {
 pub(crate) struct Position {
     commit: Mark,
     generation: Generation,
+    /// The number of the last backup or restore. A recovery must know of its archive.
+    last_task: u64,
     has_open_operations: bool,
 }
 
@@ -97,13 +104,22 @@ pub(crate) struct Item {
 pub(crate) struct Outcome {
     /// The time that the backup took on this machine.
     took: Duration,
+    /// Describes the copy, if one was made.
+    info: Option<CopyInfo>,
     answers: Vec<(Machine, Result<CopyOutcome, Redacted>)>,
+    /// The hosts that have lost a copy, each with the time of the earlier one that it had instead.
+    reverted_hosts: Vec<(Machine, Timestamp)>,
 }
 
 impl Outcome {
     fn hosts_with(&self, outcome: CopyOutcome) -> impl Iterator<Item = &Machine> {
-        let found = self.answers.iter().filter(move |(_, answer)| *answer == Ok(outcome));
+        let found = self.answers.iter().filter(move |(_, answer)| answer.as_ref() == Ok(&outcome));
         found.map(|(machine, _)| machine)
+    }
+
+    /// True if a host has kept its copy, because that has more than the journal.
+    fn is_outdated(&self) -> bool {
+        self.answers.iter().any(|(_, answer)| matches!(answer, Ok(CopyOutcome::HasOther(_))))
     }
 }
 
@@ -186,10 +202,13 @@ impl Work<Context> for CopyJournal {
     fn due(cx: &Context) -> Vec<Due<Self::Key, Item>> {
         let shape = cx.controller.shape();
         let copies = &cx.features.get::<Hosts>().copies;
+        let record = cx.controller.cluster().run_record();
         let mut position = Position {
             commit: cx.journal.mark(Basis::Records),
             generation: shape.generation,
-            has_open_operations: cx.controller.operations().any_open(),
+            last_task: record.last_task,
+            has_open_operations: cx.controller.operations().any_open()
+                || record.open_tasks().next().is_some(),
         };
         // `down` removes the copies, but only once the nodes are gone.
         let is_gone = shape.origin().down && !position.has_open_operations;
@@ -200,6 +219,7 @@ impl Work<Context> for CopyJournal {
         }
         let is_awaited = copies.tried.is_none_or(|tried| {
             tried.generation != position.generation
+                || tried.last_task != position.last_task
                 || (tried.has_open_operations && !position.has_open_operations)
         });
 
@@ -235,11 +255,12 @@ impl Work<Context> for CopyJournal {
             Some(Position { commit: cx.journal.settled(), ..item.position });
         let hosts = reachable_hosts(cx);
         let source = Source {
-            state_dir: cx.paths.dir().to_owned(),
-            base_dir: cx.work.options.base_dir.clone(),
+            options: Arc::clone(&cx.work.options),
             shape: Arc::clone(cx.controller.shape()),
             now: cx.now(),
         };
+        let options = Arc::clone(&cx.work.options);
+        let stored = cx.features.get::<Hosts>().copies.stored.clone();
         Some(Box::pin(async move {
             if hosts.is_empty() {
                 return Ok(Outcome::default());
@@ -248,9 +269,10 @@ impl Work<Context> for CopyJournal {
             let copy =
                 spawn_blocking(move || source.back_up()).await.map_err(io::Error::from)??;
             let took = began.elapsed();
-            let answers = send(&permit, &copy, hosts).await;
+
+            let outcome = Offer { permit, options, copy: &copy, stored }.send(hosts).await;
             fs::remove_file(&copy.file)?;
-            Ok(Outcome { took, answers })
+            Ok(Outcome { took, info: Some(copy.info), ..outcome? })
         }))
     }
 
@@ -280,9 +302,28 @@ impl Work<Context> for CopyJournal {
 
 /// Fails if the hosts have refused the copy. That none can be reached is a problem of its own.
 fn fold_answers(cx: &mut Context, outcome: &Outcome) -> Result<(), Redacted> {
+    if outcome.is_outdated() {
+        tracing::warn!("a host has a newer copy of the journal; restarting to recover from it");
+        cx.features.get_mut::<Hosts>().copies.waiting_jobs.clear();
+        cx.controller.stop_driving();
+        cx.work.early_end.get_or_init(|| EarlyEnd::Restart);
+        // Sending fails only if the driver is stopping already.
+        drop(cx.mailbox.send(Message::Stop(StopReason::Done)));
+        return Ok(());
+    }
+    for (machine, to) in &outcome.reverted_hosts {
+        // It is reported once, even if the host has not taken the new copy.
+        cx.features.get_mut::<Hosts>().copies.stored.remove(machine);
+        reverted::record_host(cx, machine, *to);
+    }
+
     let now = Instant::now();
     let copies = &mut cx.features.get_mut::<Hosts>().copies;
     copies.own_hosts.extend(outcome.hosts_with(CopyOutcome::SameMachine).cloned());
+    if let Some(info) = &outcome.info {
+        let hosts = outcome.hosts_with(CopyOutcome::Stored);
+        copies.stored.extend(hosts.map(|host| (host.clone(), info.clone())));
+    }
     if let Some(host) = outcome.hosts_with(CopyOutcome::Superseded).next() {
         tracing::error!("{host} serves a driver that has taken over the run");
         copies.waiting_jobs.clear();
@@ -325,45 +366,67 @@ fn reachable_hosts(cx: &Context) -> Vec<(Machine, Arc<dyn Provider>)> {
     hosts
 }
 
-/// Offers `copy` to one host after the other, until enough have it.
-async fn send(
-    permit: &Permit,
-    copy: &JournalCopy,
-    hosts: Vec<(Machine, Arc<dyn Provider>)>,
-) -> Vec<(Machine, Result<CopyOutcome, Redacted>)> {
-    let mut answers = Vec::new();
-    let mut stored = 0;
-    for (machine, provider) in hosts {
-        let Machine::Host(_, site) = &machine else { continue };
-        let Some(sites) = provider.sites() else { continue };
-        let answer = sites.keep_journal(permit, site, copy).await;
-        stored += usize::from(answer == Ok(CopyOutcome::Stored));
-        let is_done = stored == COPIES || answer == Ok(CopyOutcome::Superseded);
-        answers.push((machine, answer));
-        if is_done {
-            break;
+struct Offer<'a> {
+    permit: Permit,
+    options: Arc<Options>,
+    copy: &'a JournalCopy,
+    /// The copy that each host is expected to have.
+    stored: BTreeMap<Machine, CopyInfo>,
+}
+
+impl Offer<'_> {
+    /// Offers the copy to one host after the other, until enough have it.
+    async fn send(&self, hosts: Vec<(Machine, Arc<dyn Provider>)>) -> io::Result<Outcome> {
+        let mut outcome = Outcome::default();
+        for (machine, provider) in hosts {
+            let Machine::Host(_, site) = &machine else { continue };
+            let Some(sites) = provider.sites() else { continue };
+            let expected = self.stored.get(&machine);
+            let mut answer =
+                sites.keep_journal(&self.permit, site, self.copy, expected.cloned()).await;
+
+            // The host replaces another copy only once the journal is known to have all of it.
+            if let Ok(CopyOutcome::HasOther(found)) = answer.clone()
+                && reverted::compare(&self.options, &found)?.is_none()
+            {
+                if expected.is_some_and(|expected| has_host_reverted(expected, &found)) {
+                    outcome.reverted_hosts.push((machine.clone(), found.made_at));
+                }
+                answer = sites.keep_journal(&self.permit, site, self.copy, Some(*found)).await;
+                if matches!(answer, Ok(CopyOutcome::HasOther(_))) {
+                    answer = Err(Redacted::new("another copy has arrived there meanwhile"));
+                }
+            }
+
+            let is_refused =
+                matches!(answer, Ok(CopyOutcome::Superseded | CopyOutcome::HasOther(_)));
+            outcome.answers.push((machine, answer));
+            if is_refused || outcome.hosts_with(CopyOutcome::Stored).count() == COPIES {
+                break;
+            }
         }
+        Ok(outcome)
     }
-    answers
 }
 
 struct Source {
-    state_dir: PathBuf,
-    base_dir: PathBuf,
+    options: Arc<Options>,
     shape: Arc<ClusterShape>,
     now: Timestamp,
 }
 
 impl Source {
     fn back_up(&self) -> Result<JournalCopy, CopyError> {
-        let file = self.state_dir.join(SCRATCH);
+        let Options { paths, base_dir, .. } = &*self.options;
+        let file = paths.dir().join(SCRATCH);
         if_found(fs::remove_file(&file))?;
-        let manifest = backup::make(&self.state_dir, &file, self.now)?;
-        let delivered = Delivered::beside(&file_in(&self.base_dir)).map_err(io::Error::other)?;
+        let last_event = reverted::last_event(paths)?;
+        let manifest = backup::make(paths.dir(), &file, self.now)?;
+        let delivered = Delivered::beside(&file_in(base_dir)).map_err(io::Error::other)?;
         let ids: BTreeSet<String> =
             self.shape.needed_specs().filter_map(|spec| id_of(spec)).collect_tree();
-        let mut keys = driver_documents::keys::of_driver(&self.state_dir)?;
-        let fingerprints = Fingerprints::of_server(&self.base_dir, &self.state_dir, &self.shape)?;
+        let mut keys = driver_documents::keys::of_driver(paths.dir())?;
+        let fingerprints = Fingerprints::of_server(base_dir, paths.dir(), &self.shape)?;
         keys.insert(
             Fingerprints::FILE.to_owned(),
             serde_json::to_vec(&fingerprints).map_err(io::Error::from)?,
@@ -376,6 +439,7 @@ impl Source {
                 fence: manifest.fence,
                 generation: manifest.generation,
                 made_at: manifest.made_at,
+                last_event,
             },
             file,
             keys,

@@ -4,11 +4,12 @@
 //! - `standing_orders`, `journal_copies` and `code` prepare for the loss of the driver's server.
 //! - `expulsions`, `revocations`, `replaced` and `retirement` deal with machines that the run has given up.
 //! - `renamed` keeps it from giving up one that only has a new name.
+//! - `reverted` handles a server that returns from a snapshot, and `journal_files` replaces its journal.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-event-loop`, `driver-gateway`, `driver-mailbox`, `driver-planner`, `driver-relocation`,
-//! `driver-work`, `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`,
-//! `reconciler-core`.
+//! `driver-event-loop`, `driver-gateway`, `driver-mailbox`, `driver-planner`, `driver-protocol`,
+//! `driver-relocation`, `driver-work`, `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`,
+//! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod code;
@@ -16,9 +17,11 @@ pub mod conditions;
 pub mod expulsions;
 pub mod feature;
 pub mod journal_copies;
+pub mod journal_files;
 pub mod renamed;
 pub mod replaced;
 pub mod retirement;
+pub mod reverted;
 pub mod revocations;
 pub mod standby_count;
 pub mod standing_orders;

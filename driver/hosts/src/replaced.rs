@@ -11,7 +11,7 @@ use driver_event_loop::context::Context;
 use driver_mailbox::message::{Message, StopReason};
 use driver_relocation::peer::{self, Peer, Target};
 use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::{ProviderEnv, expelled::TELL, permit::Permit};
+use executor_plugin::{ProviderEnv, expelled::TELL, journal_copy::CopyInfo, permit::Permit};
 use executor_util::documents::Documents;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use reconciler_core::{
@@ -21,7 +21,11 @@ use reconciler_core::{
 };
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::{feature::Hosts, retirement::Leftovers};
+use crate::{
+    feature::Hosts,
+    retirement::Leftovers,
+    reverted::{self, NewerCopy},
+};
 
 /// How long a starting driver waits for a first answer, and then for the other hosts. Commands wait
 /// 15 seconds for its socket.
@@ -87,29 +91,121 @@ fn is_replaced(options: &Options, fence: Fence, list: &Expulsions) -> bool {
     list.recovery.as_ref().is_some_and(|last| last.replaces(fence, journal_id(options).as_deref()))
 }
 
-/// Returns the list of a host that knows the driver with `fence` to be replaced.
-pub async fn ask_at_start(options: &Options, fence: Fence) -> Option<Expulsions> {
-    let own = own_server(options)?;
-    let others = hosts(options).into_values().filter(|(_, target)| target.to_string() != own);
-    let peers = others.filter_map(|(provider, target)| peer(options, &provider, target));
-    let mut answers: FuturesUnordered<_> = peers.map(until_answered).collect();
-    let mut deadline = Instant::now() + FIRST_ANSWER_MAX;
-    while let Ok(Some(list)) = timeout_at(deadline, answers.next()).await {
-        if is_replaced(options, fence, &list) {
-            return Some(list);
-        }
-        deadline = deadline.min(Instant::now() + OTHERS_MAX);
-    }
-    None
+/// The reason that a driver must not go on with its journal.
+pub enum Obstacle {
+    /// This list names its successor.
+    Replaced(Expulsions),
+    /// The server is a copy of the one at this address, which still runs.
+    Twin(String),
+    /// The server has returned from a snapshot.
+    Reverted(Vec<NewerCopy>),
 }
 
-async fn until_answered(peer: Peer) -> Expulsions {
+/// The question that a starting driver asks each host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Question {
+    /// A driver that awaits a command only compares its journal with the copies, and tries each host once.
+    Copies,
+    CopiesAndSuccessor,
+}
+
+/// Asks the hosts whether the driver with `fence` may go on.
+pub async fn ask_at_start(options: &Options, fence: Fence, question: Question) -> Option<Obstacle> {
+    let own = own_server(options)?;
+    let mut itself = None;
+    let mut answers = FuturesUnordered::new();
+    for (host, (provider, target)) in hosts(options) {
+        let is_own = target.to_string() == own;
+        let Some(peer) = peer(options, &provider, target) else { continue };
+        if is_own {
+            itself = Some(peer);
+        } else {
+            answers.push(ask(host, peer, question));
+        }
+    }
+
+    let mut deadline = Instant::now() + FIRST_ANSWER_MAX;
+    let twin = timeout_at(deadline, is_twin(itself, options));
+    let answers = async {
+        let mut all = Vec::new();
+        while let Ok(Some(answer)) = timeout_at(deadline, answers.next()).await {
+            if let Some(answer) = answer {
+                all.push(answer);
+                deadline = deadline.min(Instant::now() + OTHERS_MAX);
+            }
+        }
+        all
+    };
+    let (twin, answers) = tokio::join!(twin, answers);
+    if twin == Ok(true) {
+        return Some(Obstacle::Twin(own));
+    }
+
+    let mut newer = Vec::new();
+    let mut successor = None;
+    for Answer { host, peer, list, copy } in answers {
+        if is_replaced(options, fence, &list) {
+            successor = Some(list);
+        }
+        let Some(info) = copy else { continue };
+        match reverted::compare(options, &info) {
+            Ok(Some(reverted)) => newer.push(NewerCopy { host, peer, info, reverted }),
+            Ok(None) => {}
+            Err(error) => tracing::warn!(%error, host, "cannot compare the journal with its copy"),
+        }
+    }
+
+    // A recovery at this very address is the driver's own, if its disk has gone back once more.
+    let is_own_recovery =
+        |list: &Expulsions| list.recovery.as_ref().is_some_and(|last| last.server == own);
+    match successor {
+        Some(list) if newer.is_empty() || !is_own_recovery(&list) => Some(Obstacle::Replaced(list)),
+        _ if newer.is_empty() => None,
+        _ => Some(Obstacle::Reverted(newer)),
+    }
+}
+
+/// `itself` is the host at the address of the driver's server.
+async fn is_twin(itself: Option<Peer>, options: &Options) -> bool {
+    let Some(peer) = itself else { return false };
+    peer.is_twin(options.paths.dir()).await.unwrap_or_else(|error| {
+        tracing::debug!(%error, "cannot ask the address of this server who is there");
+        false
+    })
+}
+
+struct Answer {
+    host: String,
+    peer: Peer,
+    list: Expulsions,
+    copy: Option<CopyInfo>,
+}
+
+async fn ask(host: String, peer: Peer, question: Question) -> Option<Answer> {
+    let list = match question {
+        Question::CopiesAndSuccessor => until_answered(&peer).await,
+        Question::Copies => Some(Expulsions::default()),
+    };
+    let Some(list) = list else {
+        return Some(Answer { host, peer, list: Expulsions::default(), copy: None });
+    };
+
+    match peer.copy_info().await {
+        Ok(copy) => Some(Answer { host, peer, list, copy }),
+        Err(error) => {
+            tracing::debug!(%error, host, "cannot ask a host for its copy of the journal");
+            let has_answered = question == Question::CopiesAndSuccessor;
+            has_answered.then_some(Answer { host, peer, list, copy: None })
+        }
+    }
+}
+
+/// Returns `None` if the host refuses the login.
+async fn until_answered(peer: &Peer) -> Option<Expulsions> {
     loop {
         match peer.ask().await {
-            Ok(list) => return list,
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                return Expulsions::default();
-            }
+            Ok(list) => return Some(list),
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return None,
             Err(error) => {
                 tracing::debug!(%error, "cannot ask a host whether this driver was replaced");
             }

@@ -1,10 +1,11 @@
-//! Gives a host the list of expelled hosts, or asks it for that list.
+//! Gives a host the list of expelled hosts, and asks it what it knows of the run.
 
 use std::{io, path::Path};
 
 use executor_plugin::{
     ProviderEnv, ProviderOptions,
     expelled::{ASK, TELL, UNCHECKED},
+    journal_copy::{CopyDir, CopyInfo},
     permit::Permit,
 };
 use executor_remote::link::{Link, SshOptions};
@@ -14,6 +15,7 @@ use reconciler_core::{
     id::Uuid,
     run_record::{Expulsions, Presence},
 };
+use serde::de::DeserializeOwned;
 
 use crate::place::{MARK, Place};
 
@@ -66,8 +68,48 @@ impl Peer {
     /// This also works with the key of a replaced driver, which can do nothing else.
     pub async fn ask(&self) -> io::Result<Expulsions> {
         let output = self.link.script(ASK, &[&self.root, &self.run]).await?;
-        Ok(output.lines().find_map(|line| serde_json::from_str(line).ok()).unwrap_or_default())
+        Ok(first_json(&output).unwrap_or_default())
     }
+
+    /// Describes the host's copy of the journal.
+    pub async fn copy_info(&self) -> io::Result<Option<CopyInfo>> {
+        let script = "cd; echo; cat \"$1\" 2>/dev/null; exit 0";
+        let path = self.copy_dir().info();
+        Ok(first_json(&self.link.script(script, &[&path.to_string_lossy()]).await?))
+    }
+
+    /// Writes the host's copy of the journal, with its keys, to `to`.
+    pub async fn fetch_copy(&self, to: &CopyDir) -> io::Result<()> {
+        let from = self.copy_dir();
+        for (source, target) in [(from.journal(), to.journal()), (from.keys(), to.keys())] {
+            let content = self.link.read_file(&source).await?;
+            write_private(&target, &content)?;
+        }
+        Ok(())
+    }
+
+    /// Relative to the login's home, unless `remote_dir` is absolute.
+    fn copy_dir(&self) -> CopyDir {
+        let root = self.root.strip_prefix("~/").unwrap_or(&self.root);
+        CopyDir::of(&Path::new(root).join("runs").join(&self.run))
+    }
+
+    /// True if the host has a journal in `state_dir` too, and is not this machine.
+    ///
+    /// Two machines from one snapshot share every id and key, so this looks for a file that is new.
+    pub async fn is_twin(&self, state_dir: &Path) -> io::Result<bool> {
+        let token = tempfile::Builder::new().prefix(".starting-").tempfile_in(state_dir)?;
+        let script =
+            "if test -e \"$1/journal.db\" && ! test -e \"$2\"; then echo; echo levelhead-twin; fi";
+        let paths = [state_dir, token.path()].map(Path::to_string_lossy);
+        let output = self.link.script(script, &[&paths[0], &paths[1]]).await?;
+        Ok(output.lines().any(|line| line == "levelhead-twin"))
+    }
+}
+
+/// A login's own scripts may print other lines.
+fn first_json<T: DeserializeOwned>(output: &str) -> Option<T> {
+    output.lines().find_map(|line| serde_json::from_str(line).ok())
 }
 
 /// Keeps drivers out of `state_dir`, and leads checkouts to the server at `address`.

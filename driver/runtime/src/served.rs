@@ -4,8 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
 use driver_api::{Listen, Serving};
-use driver_event_loop::{DriveError, Ended, EventLoop};
-use driver_hosts::replaced;
+use driver_event_loop::{DriveError, Ended, EventLoop, work_state::EarlyEnd};
+use driver_hosts::{
+    replaced::{self, Obstacle, Question},
+    reverted,
+};
 use driver_mailbox::message::StopReason;
 use driver_notify::feature::Deliveries;
 use driver_traces::tracer::Tracer;
@@ -29,13 +32,10 @@ pub(crate) async fn run(
 ) -> Result<Ended, DriveError> {
     let options = Arc::clone(&event_loop.cx.work.options);
     let fence = event_loop.cx.controller.fence();
-    if event_loop.cx.controller.is_driving()
-        && !reconciler_core::expulsion::is_recovering(event_loop.cx.controller.cluster(), fence)
-        && let Some(list) = replaced::ask_at_start(&options, fence).await
+    if let Some(question) = question_for_hosts(&event_loop)
+        && let Some(obstacle) = replaced::ask_at_start(&options, fence, question).await
     {
-        drop(event_loop.cx.journal);
-        Tracer::flush(&mut event_loop.cx.features).await;
-        replaced::stand_down(&options, &list).await;
+        Box::pin(give_way(event_loop, obstacle)).await;
         return Ok(Ended { reason: StopReason::Done, unfinished: 0 });
     }
 
@@ -81,6 +81,46 @@ pub(crate) async fn run(
         replaced::stand_down(&options, list).await;
     }
     ended
+}
+
+fn question_for_hosts(event_loop: &EventLoop) -> Option<Question> {
+    let controller = &event_loop.cx.controller;
+    // A recovery has just chosen this journal.
+    if reconciler_core::expulsion::is_recovering(controller.cluster(), controller.fence()) {
+        return None;
+    }
+    Some(if controller.is_driving() { Question::CopiesAndSuccessor } else { Question::Copies })
+}
+
+/// Ends a driver that has not begun.
+async fn give_way(mut event_loop: EventLoop, obstacle: Obstacle) {
+    let options = Arc::clone(&event_loop.cx.work.options);
+    Tracer::flush(&mut event_loop.cx.features).await;
+
+    let end = match obstacle {
+        Obstacle::Replaced(list) => {
+            drop(event_loop.cx.journal);
+            return replaced::stand_down(&options, &list).await;
+        }
+        Obstacle::Twin(address) => EarlyEnd::Refuse(format!(
+            "this server is a duplicate of {address}, which still runs; shut that one down to use the duplicate"
+        )),
+        Obstacle::Reverted(copies) => {
+            let replacement = reverted::prepare(&options, copies).await;
+            drop(event_loop.cx.journal);
+            match replacement.and_then(|replacement| replacement.install(&options)) {
+                Ok(()) => EarlyEnd::Restart,
+                Err(error) => EarlyEnd::Refuse(format!(
+                    "this server has returned from a snapshot, and cannot recover its journal: {error}"
+                )),
+            }
+        }
+    };
+
+    if let EarlyEnd::Refuse(why) = &end {
+        tracing::error!("{why}");
+    }
+    event_loop.cx.work.early_end.get_or_init(|| end);
 }
 
 /// Serves the API until the sender of `closed` is dropped.

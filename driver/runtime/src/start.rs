@@ -1,6 +1,9 @@
 //! Starts a driver: opens the journal with its lock and fence, and wires the event loop.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+};
 
 use checkpoint::{
     etcd::{EtcdError, Leadership},
@@ -19,6 +22,7 @@ use driver_event_loop::{
     DriveError, Ended, EventLoop,
     assemble::{Backends, StoreWake, assemble, claim, store_wake},
     providers::{StartError, build_providers},
+    work_state::EarlyEnd,
 };
 use driver_mailbox::{handle::Handle, message::Message};
 use driver_traces::tracer::Tracer;
@@ -124,6 +128,12 @@ impl Driver {
     pub const fn asking_before_reloads(mut self) -> Self {
         self.event_loop.ask_before_reloads();
         self
+    }
+
+    /// Is set if the driver has ended because its server comes from a snapshot.
+    #[doc(hidden)]
+    pub fn early_end(&self) -> Arc<OnceLock<EarlyEnd>> {
+        Arc::clone(&self.event_loop.cx.work.early_end)
     }
 
     /// The event loop and its mailbox, for the simulator.

@@ -29,10 +29,8 @@ use driver_config::delivered::SecretValues;
 use driver_controller::system_clock;
 use driver_relocation::steps::directory::{Directory, Lineage};
 use executor_gateway::protocol::{Member, Request};
-use executor_plugin::highest_fence;
 use executor_proxy::service::Services;
 use executor_util::atomic_file::{if_found, write_private};
-use executor_volume::create_private_dir;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, ResourceName, Uuid},
@@ -322,22 +320,8 @@ pub(crate) fn install(
     backup: &Path,
     seen: Fence,
 ) -> Outcome {
-    let failed = cannot("take over the journal");
-    // A restore would keep the documents of an earlier journal.
-    set_aside(paths).map_err(&failed)?;
-    for (name, content) in keys {
-        write_private(&paths.dir().join(name), content).map_err(&failed)?;
-    }
-    let restore = Replacement {
-        dir: paths.dir(),
-        source: Source::Backup(backup.to_owned()),
-        run: None,
-        seen: highest_fence(&paths.providers()).map_err(&failed)?.max(seen),
-        now: system_clock()(),
-    };
-    let restored =
-        restore.preview().and_then(|preview| restore.confirm(preview.hash, &mut |_step| ()));
-    restored.map_err(|error| failed(io::Error::other(chain(&error))))?;
+    driver_hosts::journal_files::install(paths, keys, backup, seen)
+        .map_err(cannot("take over the journal"))?;
     remove(&moved_path(paths))
 }
 
@@ -387,7 +371,7 @@ pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
             }
         }
     }
-    set_aside(paths).map_err(cannot("set the old journal aside"))
+    driver_hosts::journal_files::set_aside(paths).map_err(cannot("set the old journal aside"))
 }
 
 async fn stop_proxies(paths: &StatePaths, nothing: ClusterShape, fence: Fence) {
@@ -408,22 +392,6 @@ async fn stop_proxies(paths: &StatePaths, nothing: ClusterShape, fence: Fence) {
     if tokio::time::timeout(STOP_TIMEOUT, stopped).await.is_err() {
         debug!(dir = %dir.display(), "a proxy of the moved run has not stopped in time");
     }
-}
-
-/// Moves the journal into the quarantine, so that the directory counts as unused.
-fn set_aside(paths: &StatePaths) -> io::Result<()> {
-    let aside = paths.quarantine().join(format!("moved-{}", system_clock()().as_millis()));
-    // The lock says that the directory has had a journal. The database goes last, so that a new one
-    // never meets an old write-ahead log.
-    let journal = ["lock", "journal.db.next", "journal.db-shm", "journal.db-wal", "journal.db"];
-    for name in driver_documents::TOKEN_FILES.into_iter().chain(journal) {
-        let file = paths.dir().join(name);
-        if file.exists() {
-            create_private_dir(&aside)?;
-            fs::rename(file, aside.join(name))?;
-        }
-    }
-    Ok(())
 }
 
 pub(crate) fn expelled(paths: &StatePaths) -> Expulsions {

@@ -41,6 +41,7 @@ pub use invariants::registry::{INVARIANTS, Invariant, all_invariants};
 pub use relocation::{
     faults::{RelocationDefect, StepFault},
     play::{StepCoverage, play_relocations},
+    snapshots::{SnapshotDefect, play_snapshots},
 };
 pub use run::{Outcome, play, play_counted, run};
 pub use scenario::{

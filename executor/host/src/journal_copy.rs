@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    fs,
     io::{self, Read},
     sync::Arc,
     time::{Duration, Instant},
@@ -9,7 +10,7 @@ use std::{
 
 use executor_plugin::{
     StageSink,
-    journal_copy::{CopyDir, CopyOutcome},
+    journal_copy::{CopyDir, CopyInfo, CopyOutcome},
 };
 use executor_remote::wire::{
     calls::{CopyOffer, CopyReply, this_machine},
@@ -19,7 +20,7 @@ use executor_remote::wire::{
 };
 use executor_source::Store;
 use executor_util::{
-    atomic_file::{self, PRIVATE, write_private},
+    atomic_file::{self, PRIVATE, if_found, write_private},
     task::spawn_blocking,
 };
 use executor_volume::{create_private_dir, error::cannot};
@@ -36,6 +37,12 @@ fn copy_dir(host: &Host) -> CopyDir {
     CopyDir::of(root.parent().unwrap_or(root))
 }
 
+/// A damaged description counts as none, since no recovery could find its copy either.
+fn stored_info(dir: &CopyDir) -> io::Result<Option<CopyInfo>> {
+    let text = if_found(fs::read(dir.info()))?;
+    Ok(text.and_then(|text| serde_json::from_slice(&text).ok()))
+}
+
 pub(super) async fn keep(
     host: &Host,
     offer: CopyOffer,
@@ -43,17 +50,29 @@ pub(super) async fn keep(
     from: &mut Receiver,
 ) -> io::Result<()> {
     let fence = host.hold.admit(offer.info.fence)?;
-    let _turn = match host.directory.enter(&[LOCK], fence, Instant::now() + LOCK_WAIT).await {
+    let turn = host.directory.enter(&[LOCK], fence, Instant::now() + LOCK_WAIT).await;
+
+    // This comes before the fence, because the newer driver may be this one before its disk went back.
+    let dir = copy_dir(host);
+    let is_same_machine = this_machine()? == offer.machine;
+    if let Some(stored) = stored_info(&dir)?
+        && offer.replaces.as_ref() != Some(&stored)
+        && !is_same_machine
+    {
+        return send_json(to, &CopyReply::Declined(CopyOutcome::HasOther(Box::new(stored)))).await;
+    }
+
+    let _turn = match turn {
         Ok(turn) => turn,
         Err(failure) if failure.class == FailureClass::Fenced => {
             return send_json(to, &CopyReply::Declined(CopyOutcome::Superseded)).await;
         }
         Err(failure) => return Err(io::Error::other(failure.message.to_string())),
     };
-    if this_machine()? == offer.machine {
+    if is_same_machine {
         return send_json(to, &CopyReply::Declined(CopyOutcome::SameMachine)).await;
     }
-    let dir = copy_dir(host);
+
     create_private_dir(&dir.0).map_err(cannot("create", &dir.0))?;
     let store = Store::of(&dir.0);
     let missing: Vec<_> =

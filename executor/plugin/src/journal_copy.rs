@@ -33,16 +33,28 @@ pub struct CopyInfo {
     pub fence: Fence,
     pub generation: Generation,
     pub made_at: Timestamp,
+    /// The copies of 0.1.4 and earlier have none.
+    #[serde(default)]
+    pub last_event: Option<EventMark>,
+}
+
+/// Identifies an event. A journal that has gone back gives its number to another event, at another time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventMark {
+    pub number: u64,
+    pub at: Timestamp,
 }
 
 /// A host's answer to a copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CopyOutcome {
     Stored,
     /// The host is the driver's own machine, where a copy would be of no use.
     SameMachine,
     /// The host has seen a newer driver.
     Superseded,
+    /// The host has this copy, and not the one that the driver meant to replace.
+    HasOther(Box<CopyInfo>),
 }
 
 /// The folder of a copy on a host. Only the login can read it, and the snapshots are in its `code/`.

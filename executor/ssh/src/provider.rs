@@ -18,7 +18,7 @@ use executor_plugin::{
     ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
     Provider, ProviderEnv, Replaced, ResourceDirectory, SessionSink, Sites, StageSink,
     StartRequest, Stopped, Usage, UsageSample, Warning, Warnings,
-    journal_copy::{CopyOutcome, JournalCopy},
+    journal_copy::{CopyInfo, CopyOutcome, JournalCopy},
     permit::Permit,
 };
 use executor_remote::host_of;
@@ -180,10 +180,11 @@ impl Sites for SshProvider {
         permit: &'a Permit,
         site: &'a str,
         copy: &'a JournalCopy,
+        replaces: Option<CopyInfo>,
     ) -> BoxFuture<'a, Result<CopyOutcome, Redacted>> {
         Box::pin(async move {
             let host = self.hosts.named(Some(site)).map_err(|failure| failure.message)?;
-            host.remote.keep_journal(permit, copy).await
+            host.remote.keep_journal(permit, copy, replaces).await
         })
     }
 

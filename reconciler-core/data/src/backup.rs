@@ -1,26 +1,34 @@
 //! The rules of scheduled backups: when one may stop its writers, and which archives `keep` deletes.
 
-use alloc::{boxed::Box, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeSet, string::String, vec::Vec};
 
 pub use crate::desired::{ArchiveQuality, NewestBackup};
 use crate::{
-    desired::{BackupFile, ClusterShape, GroupKind, RunNodeGroupSpec, Scheduled},
+    desired::{BackupFile, ClusterShape, GroupKind, RunNodeGroupSpec, Scheduled, VolumeSpec},
     id::{ProviderName, ResourceName},
     observed::{ClusterState, NodeRecord},
     release,
-    run_record::{DataAction, VolumeAction, VolumeWork},
+    run_record::{DataAction, Reversion, VolumeAction, VolumeWork},
+    time::Timestamp,
 };
 
 /// The archives that `keep` deletes. `archives` has the oldest first.
 ///
 /// Failed backups must not push out the good ones. So an archive goes only once `keep` newer ones are
 /// at least as good. With `keep = 2`, two good archives stay however many backups fail after them.
-pub fn expired(archives: &[BackupFile], keep: u32) -> Vec<BackupFile> {
+///
+/// The backups of a reverted volume have its old data, so they push out none of the earlier ones.
+pub fn expired(
+    archives: &[BackupFile],
+    keep: u32,
+    reversion: Option<&Reversion>,
+) -> Vec<BackupFile> {
     let mut expired = Vec::new();
     let mut rest = archives;
     while let Some((archive, newer)) = rest.split_first() {
         let successors = newer.iter().filter(|other| can_replace(other, archive)).count();
-        if successors >= keep.max(1) as usize {
+        let is_spared = reversion.is_some_and(|found| found.spared.contains(&archive.path));
+        if successors >= keep.max(1) as usize && !is_spared {
             expired.push(archive.clone());
         }
         rest = newer;
@@ -31,6 +39,60 @@ pub fn expired(archives: &[BackupFile], keep: u32) -> Vec<BackupFile> {
 /// A volume that is suddenly empty has more likely lost its files than been cleared.
 fn can_replace(newer: &BackupFile, older: &BackupFile) -> bool {
     newer.quality >= older.quality && (older.is_empty || !newer.is_empty)
+}
+
+/// A machine that has returned with an earlier disk.
+pub struct RevertedMachine {
+    /// Its names as a host.
+    pub hosts: Vec<String>,
+    /// The providers that keep their data on the driver's machine, if it is that one.
+    pub local_providers: Option<Vec<ProviderName>>,
+    /// The last moment that its disk is known to have.
+    pub to: Timestamp,
+}
+
+impl RevertedMachine {
+    /// With `None`, `host` means the driver's machine.
+    fn is(&self, host: Option<&String>) -> bool {
+        host.map_or(self.local_providers.is_some(), |host| self.hosts.contains(host))
+    }
+
+    fn has(&self, volume: &VolumeSpec) -> bool {
+        match &volume.site {
+            Some(host) => self.hosts.contains(host),
+            None => self.local_providers.iter().flatten().any(|name| *name == volume.provider),
+        }
+    }
+}
+
+/// The volumes on `machine`, each with the archives that may have what it has lost.
+///
+/// A volume that awaits a decision already is left out, because its later backups lack that data too.
+pub fn reversions(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    machine: &RevertedMachine,
+) -> Vec<(ResourceName, Reversion)> {
+    let mut found = Vec::new();
+    for record in observed.resources().filter(|record| !record.is_gone()) {
+        let name = &record.id.name;
+        let is_there = record.spec.as_volume().is_some_and(|volume| machine.has(volume));
+        if !is_there || observed.run_record().reverted.contains_key(name) {
+            continue;
+        }
+
+        let mut reversion = Reversion { newer: None, spared: BTreeSet::new() };
+        if let Some(firings) = observed.firings(desired, &Scheduled::Backup(name.clone())) {
+            reversion.spared.extend(firings.archives.iter().map(|archive| archive.path.clone()));
+            // An archive on that machine has gone with the rest of its disk.
+            reversion.newer = firings
+                .newest
+                .clone()
+                .filter(|newest| newest.at > machine.to && !machine.is(newest.host.as_ref()));
+        }
+        found.push((name.clone(), reversion));
+    }
+    found
 }
 
 /// The action that the schedule of `volume` declares.

@@ -1,13 +1,13 @@
-//! Reports an expelled host that is back, and the supports of a site that do not work.
+//! Reports an expelled host that is back, a server that has returned from a snapshot, and the supports of a site that do not work.
 
 use alloc::{format, string::String, vec::Vec};
 
 use super::survey::Survey;
 use crate::{
-    desired::{Location, problem::ProblemKind},
+    desired::{Location, NewestBackup, problem::ProblemKind},
     expulsion::{REPORTED_FOR, is_in_use},
     id::ResourceName,
-    run_record::{Expulsion, Presence, SupportKind},
+    run_record::{Expulsion, Presence, Reversion, SupportKind},
 };
 
 impl Survey<'_> {
@@ -21,6 +21,22 @@ impl Survey<'_> {
                     &message,
                 );
             }
+        }
+    }
+
+    pub(super) fn add_reverted_volumes(&mut self) {
+        for (volume, Reversion { newer, .. }) in &self.observed.run_record().reverted {
+            let restore = match newer {
+                Some(NewestBackup { archive, .. }) => format!(
+                    "a backup is newer: restore it with `levelhead volume restore {volume} {archive} --stop`, or"
+                ),
+                None => "no newer backup is known: restore one of your own, or".into(),
+            };
+            let message = format!(
+                "its server has returned from a snapshot, without the writes since then; {restore} \
+                 go on with `levelhead volume restore {volume} --keep-current`"
+            );
+            self.add(ProblemKind::VolumeReverted, &format!("volume {volume}"), None, &message);
         }
     }
 

@@ -16,6 +16,7 @@ pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) 
     }
     survey.add_machines();
     survey.add_returns();
+    survey.add_reverted_volumes();
     survey.add_supports();
     survey.add_services();
     survey.add_crashes();

@@ -218,6 +218,7 @@ impl Process for Background<'_> {
         let Self { context, stops, requests, parent, stop, restart } = self;
         tracing::info!(run = %context.loaded.shape.run, "supervising the run in the background");
         let (handle, renewals) = (driver.handle(), Renewals::listen(context, true));
+        let early_end = driver.early_end();
         let stopping = async {
             let reason = tokio::select! {
                 reason = stops.requested() => reason,
@@ -241,6 +242,9 @@ impl Process for Background<'_> {
             ended = Box::pin(driver.run()) => ended,
             never = stopping => never,
         };
+        if stop.is_none() {
+            *restart = Restart::after(context, early_end.get())?;
+        }
         Ok(ended.inspect_err(|error| tracing::error!("{}", chain(error)))?.reason)
     }
 

@@ -184,6 +184,7 @@ impl Process for Supervisor<'_> {
         tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
         let renewals = Renewals::listen(context, false);
         let mut renewed = Box::pin(renewals.until_restart(&handle));
+        let early_end = driver.early_end();
         let mut driving = Box::pin(driver.run());
         let mut published = handle.published();
         let mut next = Instant::now() + self.period();
@@ -217,6 +218,9 @@ impl Process for Supervisor<'_> {
                 n = ended.unfinished,
                 "provider calls were still in flight; the next driver will check their outcome"
             );
+        }
+        if self.stop.is_none() {
+            self.restart = Restart::after(context, early_end.get())?;
         }
         Ok(self.stop.unwrap_or(ended.reason))
     }

@@ -134,11 +134,14 @@ impl Controller {
         let mut commit = Commit { at: now, ..Commit::default() };
         if let TaskStage::Ended(TaskEnd { outcome, .. }) = &mut stage {
             self.relocate_after(task, outcome, &mut commit);
-            if let (Some(work), DataOutcome::Done(_)) = (task.action.on_volume(), &*outcome)
-                && let VolumeAction::Restore { release, .. } = work.action
-            {
-                let restore = Restored { at: now, release };
-                self.cluster.fold_run_record(RunFact::Restored(work.volume.clone(), restore));
+            if let (Some(work), DataOutcome::Done(_)) = (task.action.on_volume(), &*outcome) {
+                if let VolumeAction::Restore { release, .. } = work.action {
+                    let restore = Restored { at: now, release };
+                    self.cluster.fold_run_record(RunFact::Restored(work.volume.clone(), restore));
+                }
+                if work.is_restore() || work.keeps_current {
+                    self.cluster.fold_run_record(RunFact::Reverted(work.volume.clone(), None));
+                }
             }
             match task.volume() {
                 Some(volume) if task.action.is_scheduled() => {
@@ -229,6 +232,7 @@ fn details(action: &DataAction) -> String {
     match action {
         DataAction::Volume(work) => match &work.action {
             VolumeAction::ScheduledBackup => String::new(),
+            VolumeAction::Snapshot(_) if work.keeps_current => String::new(),
             VolumeAction::Backup(path) | VolumeAction::Snapshot(path) => {
                 let path = path.to_string();
                 format!(", as {}", path.rsplit('/').next().unwrap_or_default())

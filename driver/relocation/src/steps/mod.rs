@@ -7,4 +7,5 @@ pub mod directory;
 pub mod moving;
 pub mod recovery;
 pub mod retirement;
+pub mod reversion;
 pub mod revocation;

@@ -7,4 +7,5 @@ mod command;
 pub(crate) mod faults;
 mod invariants;
 pub(crate) mod play;
+pub(crate) mod snapshots;
 mod world;

@@ -181,7 +181,7 @@ impl Worker {
             is_spoiled
         });
         kept.push(archive);
-        for old in backup::expired(&kept, schedule.settings.keep.unwrap_or(u32::MAX)) {
+        for old in backup::expired(&kept, schedule.settings.keep.unwrap_or(u32::MAX), None) {
             permit.check()?;
             self.enter(permit, Effect::Prune(&old.path)).await;
             self.shared.with(|sim| sim.attachments.data.archives.remove(&old.path));

@@ -259,7 +259,7 @@ impl Host {
             return Ok(());
         }
         let why = format!(
-            "host {} is another machine now, or {} was deleted; if its nodes are gone for good, run \
+            "host {} is another machine now, or {} was deleted; to use it as an empty server, run \
              `levelhead provider confirm {} --force`",
             self.name,
             session.directory,

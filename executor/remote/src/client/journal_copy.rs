@@ -4,7 +4,7 @@ use std::{fs::File, io, sync::Arc};
 
 use executor_plugin::{
     StageSink,
-    journal_copy::{CopyOutcome, JournalCopy},
+    journal_copy::{CopyInfo, CopyOutcome, JournalCopy},
     permit::Permit,
 };
 use executor_source::Store;
@@ -28,6 +28,7 @@ impl RemoteProvider {
         &self,
         permit: &Permit,
         copy: &JournalCopy,
+        replaces: Option<CopyInfo>,
     ) -> Result<CopyOutcome, Redacted> {
         let host = &self.0;
         let session =
@@ -37,6 +38,7 @@ impl RemoteProvider {
             permit.check().map_err(io::Error::other)?;
             let offer = CopyOffer {
                 info: copy.info.clone(),
+                replaces,
                 machine: this_machine()?,
                 snapshots: copy.snapshots.clone(),
             };

@@ -63,8 +63,8 @@ impl LinkError {
         } else if has("Host key verification failed") {
             let message = format!(
                 "the host key of {target} is not known; connect once with ssh and check its \
-                 fingerprint, or set trust_on_first_use = true; with [driver] host, then run \
-                 `levelhead up`"
+                 fingerprint, or set trust_on_first_use = true; a driver on a server learns your \
+                 known keys from `levelhead driver -d` or `up`"
             );
             (LinkErrorKind::HostKey, message)
         } else if has("Permission denied (") || has("Too many authentication failures") {
@@ -130,7 +130,7 @@ mod tests {
                 "Host key verification failed.",
                 None,
                 FailureClass::Auth,
-                "trust_on_first_use = true; with [driver] host, then run `levelhead up`",
+                "learns your known keys from `levelhead driver -d` or `up`",
             ),
             (
                 "me@box: Permission denied (publickey).",

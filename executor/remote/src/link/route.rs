@@ -79,6 +79,21 @@ impl Link {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
+    /// The content of a file on the host. A relative `path` starts in the login's home.
+    #[doc(hidden)]
+    pub async fn read_file(&self, path: &std::path::Path) -> io::Result<Vec<u8>> {
+        // A login's own scripts may print something first.
+        const START: &[u8] = b"\nlevelhead-file\n";
+        let script = "cd; echo; echo levelhead-file; cat \"$1\"";
+        let argv = ["sh", "-c", script, "sh", &path.to_string_lossy()];
+        let mut output = self.run(&argv, Stdio::null()).await?;
+
+        match output.stdout.windows(START.len()).position(|window| window == START) {
+            Some(at) if output.status.success() => Ok(output.stdout.split_off(at + START.len())),
+            _ => Err(io::Error::other(format!("on {}: {}", self.target(), complaint(&output)))),
+        }
+    }
+
     /// False if the host answers, but refuses the login or is not known by its key.
     #[doc(hidden)]
     pub async fn try_login(&self) -> io::Result<bool> {

@@ -266,6 +266,8 @@ pub enum Stream {
 #[derive(Serialize, Deserialize)]
 pub struct CopyOffer {
     pub info: CopyInfo,
+    /// The copy that the driver expects the host to have.
+    pub replaces: Option<CopyInfo>,
     /// The driver's [`this_machine`].
     pub machine: String,
     pub snapshots: Vec<String>,

@@ -11,7 +11,8 @@ use crate::{
     reconcile::resource_steps,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, SlotDataSet, TaskEnd, TaskStage, VolumeWork,
+        CopyReport, DataAction, DataFailure, DataOutcome, DataTask, SlotDataSet, TaskEnd,
+        TaskStage, VolumeWork,
     },
     time::{Millis, Timestamp},
 };
@@ -77,6 +78,9 @@ pub fn next_step(
         || (work.is_scheduled() && !backup::is_open(observed, desired, &work.volume))
     {
         return end(DataOutcome::Cancelled);
+    }
+    if work.keeps_current {
+        return end(DataOutcome::Done(CopyReport::default()));
     }
     match task.stage {
         TaskStage::Queued => of_queued(observed, desired, task, work, driver.check),

@@ -29,13 +29,14 @@ pub enum ProblemKind {
     TunnelDown,
     MachineIdle,
     ResourceIncomplete,
+    VolumeReverted,
     /// A kind of a later version.
     #[serde(other)]
     Other,
 }
 
 impl ProblemKind {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::HostUnreachable,
         Self::ServiceDown,
         Self::GatewayDown,
@@ -54,6 +55,7 @@ impl ProblemKind {
         Self::TunnelDown,
         Self::MachineIdle,
         Self::ResourceIncomplete,
+        Self::VolumeReverted,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -76,6 +78,7 @@ impl ProblemKind {
             Self::TunnelDown => "tunnel-down",
             Self::MachineIdle => "machine-idle",
             Self::ResourceIncomplete => "resource-incomplete",
+            Self::VolumeReverted => "volume-reverted",
             Self::Other => "other",
         }
     }
@@ -101,6 +104,7 @@ impl ProblemKind {
             Self::TunnelDown => "has a broken tunnel or relay",
             Self::MachineIdle => "pays for an idle machine",
             Self::ResourceIncomplete => "is incomplete",
+            Self::VolumeReverted => "has gone back to an earlier state",
             Self::Other => "has a problem",
         }
     }

@@ -37,6 +37,9 @@ pub struct VolumeWork {
     /// version 0.1.4 could then not read the run's record.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub deletes_snapshot: bool,
+    /// True if nothing is copied, and the user only accepts the content of a reverted volume.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub keeps_current: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,6 +113,7 @@ impl VolumeWork {
             action,
             file_host: None,
             deletes_snapshot: false,
+            keeps_current: false,
         }
     }
 
@@ -138,6 +142,9 @@ impl fmt::Display for DataAction {
         match self {
             Self::Volume(work) if work.deletes_snapshot => {
                 write!(f, "deletion of a snapshot of {}", work.volume)
+            }
+            Self::Volume(work) if work.keeps_current => {
+                write!(f, "acceptance of the content of {}", work.volume)
             }
             Self::Volume(work) => write!(f, "{} of {}", work.action.verb(), work.volume),
             Self::DeleteSlotData(_) => f.write_str("deletion of slot data"),

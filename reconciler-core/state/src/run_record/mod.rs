@@ -10,6 +10,8 @@ mod task;
 pub use action::{DataAction, FilePath, SlotDataSet, VolumeAction, VolumeWork};
 pub use expulsion::{Expulsion, Expulsions, LOST_STARTS_MAX, Presence, Recovery};
 pub use reconciler_node::record::{Fetched, Finished, JobHistory};
-pub use record::{Arrival, PlanFence, Probation, Removal, Restored, RunFact, RunRecord, Update};
+pub use record::{
+    Arrival, PlanFence, Probation, Removal, Restored, Reversion, RunFact, RunRecord, Update,
+};
 pub use support::{Support, SupportKind};
 pub use task::{CopyReport, DataFailure, DataOutcome, DataTask, LostProperty, TaskEnd, TaskStage};

@@ -3,6 +3,7 @@
 use alloc::{
     boxed::Box,
     collections::{BTreeMap, BTreeSet},
+    string::String,
     vec::Vec,
 };
 
@@ -17,7 +18,8 @@ use super::{
 };
 use crate::{
     desired::{
-        Firings, Scheduled, Timetable, VolumeMove, problem::Problem, settings::releases::Outcome,
+        Firings, NewestBackup, Scheduled, Timetable, VolumeMove, problem::Problem,
+        settings::releases::Outcome,
     },
     id::{Fence, GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceName, RevisionDigest},
     redact::Redacted,
@@ -46,6 +48,9 @@ pub struct RunRecord {
     /// The last restore of each volume.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub restored: BTreeMap<ResourceName, Restored>,
+    /// The volumes whose disk has returned from a snapshot, until the user decides about each.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub reverted: BTreeMap<ResourceName, Reversion>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub probations: BTreeMap<GroupId, Probation>,
     #[serde(skip_serializing_if = "Expulsions::is_empty")]
@@ -101,6 +106,15 @@ pub struct Restored {
     pub release: u64,
 }
 
+/// The state of a volume's backups when its server returned with an earlier disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reversion {
+    /// The newest good archive on another machine, if it is later than the disk.
+    pub newer: Option<NewestBackup>,
+    /// The paths of the archives that `keep` must not delete.
+    pub spared: BTreeSet<String>,
+}
+
 /// A move whose volumes are on the new host, while their nodes are not ready yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arrival {
@@ -133,6 +147,8 @@ pub enum RunFact {
     Firings(Scheduled, Option<Box<Firings>>),
     Results(BTreeMap<u64, Outcome>),
     Restored(ResourceName, Restored),
+    /// With `None`, the user has decided.
+    Reverted(ResourceName, Option<Reversion>),
     /// With `None`, it has ended.
     Probation(GroupId, Option<Probation>),
     Expelled(Expulsions),
@@ -164,6 +180,8 @@ impl RunRecord {
             RunFact::Firings(of, firings) => self.timetable.set(&of, firings.map(|boxed| *boxed)),
             RunFact::Results(results) => self.results = results,
             RunFact::Restored(volume, restore) => self.restored.extend([(volume, restore)]),
+            RunFact::Reverted(volume, Some(found)) => self.reverted.extend([(volume, found)]),
+            RunFact::Reverted(volume, None) => self.reverted.retain(|name, _| *name != volume),
             RunFact::Probation(group, Some(probation)) => {
                 self.probations.extend([(group, probation)]);
             }

@@ -112,8 +112,12 @@ fn an_archive_is_deleted_only_for_newer_ones_that_are_as_good() {
             archives.push(archive);
         }
         let expired: String =
-            backup::expired(&archives, keep).into_iter().map(|old| old.path).collect();
+            backup::expired(&archives, keep, None).into_iter().map(|old| old.path).collect();
         assert_eq!(expired, deleted, "{history} with keep = {keep}");
+
+        let spared = archives.iter().map(|archive| archive.path.clone()).collect();
+        let reversion = reconciler_core::run_record::Reversion { newer: None, spared };
+        assert_eq!(backup::expired(&archives, keep, Some(&reversion)), []);
     }
 }
 

@@ -12,6 +12,7 @@ use std::{
 
 use driver_config::absolute_path;
 use driver_controller::{StartMode, private_file};
+use driver_event_loop::work_state::EarlyEnd;
 use driver_runtime::Driver;
 use driver_sections::ProviderRegistry;
 use executor_os::{executable, fd_limit, table::children};
@@ -44,7 +45,7 @@ pub(super) enum Stage {
     AwaitsPlan(Fence),
     /// That plan was not confirmed.
     Resumes,
-    /// A unit has started the driver with what an earlier `up` had replaced.
+    /// A unit has started the driver with what an earlier `up` had replaced, or its disk has gone back.
     Boots,
 }
 
@@ -174,6 +175,21 @@ impl Restart {
         let name = executable::name();
         let handover = Handover { pid, name, stage, dir, file, is_tied: false };
         Self { handover, variables, client: None }
+    }
+
+    /// The restart that a driver needs after it has ended by itself, with [`Driver::early_end`].
+    pub fn after(context: &Context, end: Option<&EarlyEnd>) -> Result<Option<Self>, Failure> {
+        match end {
+            Some(EarlyEnd::Restart) => {
+                let file = context.file.clone();
+                Ok(Some(Self::new(context, file, Stage::Boots, Variables::default())))
+            }
+            // After a failure, systemd would try again until the original server happens to be down.
+            Some(EarlyEnd::Refuse(why)) if !is_in_unit() => {
+                Err(Failure::new(Exit::Refused, why.clone()).hint("then run `levelhead driver -d`"))
+            }
+            Some(EarlyEnd::Refuse(_)) | None => Ok(None),
+        }
     }
 
     /// The restart that gives a unit's driver the `PATH` and the file of its last renewal.

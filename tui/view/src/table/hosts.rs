@@ -57,7 +57,10 @@ pub(super) fn details(model: &Model, name: &str) -> Option<Vec<(Role, String)>> 
         let length = clock::length(model.now.wall.since(outage.since));
         details.push((Role::Bad, format!("Unreachable for {length}: {}", outage.why)));
         let forget = model.options.place.command(&format!("host forget {}", quoted(name.as_ref())));
-        details.push((Role::Plain, format!("If it will never return: {forget}")));
+        details.push((
+            Role::Plain,
+            format!("If it is gone, and no server takes over its name: {forget}"),
+        ));
     }
     let nodes = nodes(model, name);
     details

@@ -11,7 +11,11 @@ use driver_data::{not_kept, path_of};
 use driver_planner::plan::guardrails;
 use driver_protocol::{Edit, Refusal, RefusalCode};
 use executor_volume::{Contents, Manifest, NotKept, SavedCopy, VolumeError};
-use reconciler_core::{id::LogicalNodeId, resource::ResourceState, run_record::DataAction};
+use reconciler_core::{
+    id::LogicalNodeId,
+    resource::ResourceState,
+    run_record::{DataAction, FilePath, VolumeAction, VolumeWork},
+};
 use serde::Serialize;
 use tui_session::{
     args::flags::ConfirmFlags,
@@ -41,11 +45,14 @@ pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
     /// The name of one of the volume's snapshots, the path of a backup, or `HOST:PATH`.
-    #[arg(value_name = "SNAPSHOT|BACKUP", required_unless_present_any = ["latest", "cancel"])]
+    #[arg(value_name = "SNAPSHOT|BACKUP", required_unless_present_any = ["latest", "cancel", "keep_current"])]
     source: Option<PathBuf>,
     /// Restore the newest scheduled backup.
     #[arg(long, conflicts_with = "source")]
     latest: bool,
+    /// Restore nothing, and accept the content that came back with a server's snapshot.
+    #[arg(long, conflicts_with_all = ["source", "latest", "host", "slot", "stop", "step"])]
+    keep_current: bool,
     /// Restore a lost volume on this host, and start its nodes there.
     #[arg(long, value_name = "HOST", conflicts_with = "slot")]
     host: Option<String>,
@@ -86,6 +93,28 @@ struct Restored {
     not_kept: Vec<NotKept>,
 }
 
+async fn keep_current(context: &Context, target: &Target) -> Outcome {
+    if known::has_old_driver(context).await? {
+        let failure = Failure::new(Exit::Refused, "the driver is too old for --keep-current");
+        return Err(failure.hint("restart the driver with this version"));
+    }
+
+    let work = target.work(context, VolumeAction::Snapshot(FilePath(Vec::new())));
+    let work = VolumeWork { keeps_current: true, ..work };
+    let Succeeded { exit, .. } =
+        request::run(context, target, DataAction::Volume(Box::new(work))).await?;
+
+    let name = &target.name;
+    if context.global.json {
+        print::json(&serde_json::json!({ "volume": name }))?;
+    } else {
+        print::line(format!(
+            "volume `{name}` keeps its content, and `keep` applies to all its backups"
+        ));
+    }
+    Ok(exit)
+}
+
 pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let name = &args.of.volume;
     if args.of.cancel {
@@ -93,6 +122,10 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     }
     let mut target = Target::open(context, &args.of).await?;
     target.flags.yes = args.of.yes;
+    if args.keep_current {
+        return Box::pin(keep_current(context, &target)).await;
+    }
+
     let relocation = elsewhere::request(context, &target, args.host.as_deref())?;
     if let Some(request) = &relocation {
         target.reader.volume.spec = target.reader.volume.spec.on_host(&request.to);

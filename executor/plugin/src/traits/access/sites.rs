@@ -10,7 +10,7 @@ use reconciler_model::{
 };
 
 use crate::{
-    journal_copy::{CopyOutcome, JournalCopy},
+    journal_copy::{CopyInfo, CopyOutcome, JournalCopy},
     permit::Permit,
     traits::provider::BoxFuture,
 };
@@ -90,13 +90,14 @@ pub trait Sites: Send + Sync {
     #[doc(hidden)]
     fn forget_former(&self) {}
 
-    /// Replaces the copy of the journal that `site` keeps.
+    /// Replaces the copy of the journal that `site` keeps, unless that is another one than `replaces`.
     #[doc(hidden)]
     fn keep_journal<'a>(
         &'a self,
         _permit: &'a Permit,
         _site: &'a str,
         _copy: &'a JournalCopy,
+        _replaces: Option<CopyInfo>,
     ) -> BoxFuture<'a, Result<CopyOutcome, Redacted>> {
         Box::pin(std::future::ready(Err(Redacted::new("its provider keeps no journals"))))
     }

@@ -75,7 +75,10 @@ fn remarks(context: &Context, host: &HostView) -> Vec<String> {
         lines.push(format!("  to replace its nodes now: {}", command("drain")));
     }
     if !(host.nodes.is_empty() && host.old_copies.is_empty()) {
-        lines.push(format!("  if it will never return: {}", command("forget")));
+        lines.push(format!(
+            "  if it is gone, and no server takes over its name: {}",
+            command("forget")
+        ));
     }
     lines
 }

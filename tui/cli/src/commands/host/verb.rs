@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use driver_controller::StartMode;
+use driver_hosts::renamed::{self, Candidate};
 use driver_protocol::{Edit, HostAction};
 use tui_change::change::entry;
 use tui_project::host_setup::{self, HostSetup};
@@ -104,12 +105,22 @@ impl HostVerb {
 async fn refuse_renamed(context: &Context, names: &[String]) -> Result<(), Failure> {
     let options = context.options(StartMode::Waiting, Duration::ZERO);
     for old in names {
-        if let Some(new) = driver_hosts::renamed::new_name(&options, old).await {
-            let text = format!("host {old} is not lost: the file lists that server as {new}");
-            let hint = format!(
-                "call it `{old}` again everywhere in the file, change only its `address`, and run `levelhead up -d`"
-            );
-            return Err(Failure::new(Exit::Refused, text).hint(hint));
+        match renamed::find(&options, old).await {
+            Some(Candidate::Same(new)) => {
+                let text = format!("host {old} is not lost: the file lists that server as {new}");
+                let hint = format!(
+                    "call it `{old}` again everywhere in the file, change only its `address`, and run `levelhead up -d`"
+                );
+                return Err(Failure::new(Exit::Refused, text).hint(hint));
+            }
+            Some(Candidate::Unknown(new)) => {
+                let text = format!("the new host {new} does not answer, and may be {old} renamed");
+                let hint = format!(
+                    "repeat this when {new} answers, or leave it out of the file until {old} is forgotten"
+                );
+                return Err(Failure::new(Exit::Refused, text).hint(hint));
+            }
+            None => {}
         }
     }
     Ok(())
