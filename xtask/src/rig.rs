@@ -35,16 +35,16 @@ pub(crate) const KEYS: &str = r#"
 
 /// Starts one sshd for each of `$HOSTS`, with the [`KEYS`]. Each has its own host name and the home
 /// `home-ADDRESS`, and finds the programs in `bin` first. After [`NETWORK`], each runs in its network
-/// namespace.
+/// namespace. `$ADDRESS` is the address of a single host that has moved.
 pub(crate) const START_HOSTS: &str = r#"
     path=$PWD/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
     for host in $HOSTS; do
         home=$PWD/home-$host; mkdir -p "$home"
         ${APART:+ip netns exec "$host"} unshare --uts sh -ec 'hostname "$0"; exec "$@"' "h${host##*.}" \
-        /usr/sbin/sshd -f /dev/null -h "$PWD/key" -o ListenAddress="$host" -o PidFile=none \
+        /usr/sbin/sshd -f /dev/null -h "$PWD/key" -o ListenAddress="${ADDRESS:-$host}" -o PidFile=none \
             -o AuthorizedKeysFile="$PWD/id.pub $home/.ssh/authorized_keys" -o StrictModes=no \
             -o UsePAM=no -o PasswordAuthentication=no -o SetEnv="HOME=$home PATH=$path" $SSHD_OPTIONS
-        until ssh -n -F ssh_config "$host" true; do [ $((tries += 1)) -lt 300 ]; sleep 0.1; done
+        until ssh -n -F ssh_config "${ADDRESS:-$host}" true; do [ $((tries += 1)) -lt 300 ]; sleep 0.1; done
     done
 "#;
 

@@ -40,6 +40,6 @@ mod shutdown;
 mod store_health;
 mod supply;
 mod time_gap;
-mod work_state;
+pub mod work_state;
 
 pub use event_loop::{DriveError, Ended, EventLoop};

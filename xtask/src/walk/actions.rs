@@ -64,6 +64,7 @@ impl Site {
         action == Action::Down || (is_lost_locally && self.machines.place == Place::Local)
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each action")]
     fn act(&mut self, action: Action) -> Result<()> {
         let advice = mem::take(&mut self.advice);
         self.has_live_edits |=
@@ -161,6 +162,8 @@ impl Site {
             Action::PowerCut { host } => self.cut_power(host),
             Action::FullDisk { host } => self.deploy_on_full_disk(host),
             Action::LoseHost { host } => self.lose_host(host),
+            Action::Rewind { host } => self.rewind(host),
+            Action::Readdress => self.readdress(),
             Action::Advice { .. } if advice.is_empty() => Ok(()),
             Action::Advice { index } => self.follow(&advice[index % advice.len()]),
         }

@@ -15,6 +15,9 @@ use crate::rig;
 
 const HOSTS: [&str; 3] = ["10.77.0.11", "10.77.0.12", "10.77.0.13"];
 
+/// The database's host alternates between its own address and this one.
+const OTHER_ADDRESS: &str = "10.77.0.22";
+
 /// A driver gives up a silent connection after 15 seconds, and retries more often than that.
 const TIME_TO_NOTICE: Duration = Duration::from_secs(20);
 
@@ -40,9 +43,20 @@ const POWER_OFF: &str = r#"
     done
 "#;
 
+/// Copies a host's disk while its processes are frozen.
+const TAKE_SNAPSHOT: &str = r#"
+    pids=$(ip netns pids "$HOSTS"); kill -STOP $pids 2>/dev/null || true
+    rm -rf snapshot; cp -a "home-$HOSTS" snapshot
+    kill -CONT $pids 2>/dev/null || true
+"#;
+
+const RESTORE_SNAPSHOT: &str = r#"
+    find "home-$HOSTS" -mindepth 1 -delete; cp -a snapshot/. "home-$HOSTS"; rm -rf snapshot
+"#;
+
 /// Runs the `@reboot` lines of the hosts' crontabs.
 const RUN_CRON: &str = r#"
-    for host in $HOSTS; do sed -n 's/^@reboot //p' "home-$host/crontab" | ssh -F ssh_config "$host" sh; done
+    for host in $HOSTS; do sed -n 's/^@reboot //p' "home-$host/crontab" | ssh -F ssh_config "${ADDRESS:-$host}" sh; done
 "#;
 
 /// Replaces the programs with which a login would change this machine, and saves the upload.
@@ -83,6 +97,8 @@ pub(super) struct Machines {
     pub(super) has_spare: bool,
     /// True if the driver has moved from the first host to the third.
     is_swapped: bool,
+    /// The address of the database's host, which keeps its first one as its name.
+    database_address: &'static str,
     binary: PathBuf,
 }
 
@@ -98,6 +114,7 @@ impl Machines {
             is_partitioned: false,
             has_spare: true,
             is_swapped: false,
+            database_address: HOSTS[1],
             binary: binary.to_owned(),
         };
         if place == Place::Hosts {
@@ -112,6 +129,9 @@ impl Machines {
         let mut sh = script(&scripts.concat());
         // The default key exchange costs more than most commands.
         sh.env("SSHD_OPTIONS", "-o KexAlgorithms=curve25519-sha256").env("APART", "1");
+        if hosts == self.address(Host::Database) {
+            sh.env("ADDRESS", self.database_address);
+        }
         run(sh.env("HOSTS", hosts).env("LEVELHEAD", &self.binary).current_dir(&self.dir))
     }
 
@@ -126,6 +146,23 @@ impl Machines {
     /// Kills every process of a host, and boots it.
     pub(super) fn cut_power(&self, host: Host) -> Result<()> {
         self.run_for(self.address(host), &[POWER_OFF, rig::START_HOSTS, RUN_CRON])
+    }
+
+    pub(super) fn take_snapshot(&self, host: Host) -> Result<()> {
+        ensure!(host != Host::Database, "the walk has no backup of the database");
+        self.run_for(self.address(host), &[TAKE_SNAPSHOT])
+    }
+
+    /// Boots a host from the last snapshot.
+    pub(super) fn rewind(&self, host: Host) -> Result<()> {
+        self.run_for(self.address(host), &[POWER_OFF, RESTORE_SNAPSHOT, rig::START_HOSTS, RUN_CRON])
+    }
+
+    pub(super) fn readdress_database(&mut self) -> Result<()> {
+        let name = self.address(Host::Database);
+        self.database_address = if self.database_address == name { OTHER_ADDRESS } else { name };
+        let change = r#"ip -n "$HOSTS" address flush dev eth0; ip -n "$HOSTS" address add "$ADDRESS/24" dev eth0"#;
+        self.run_for(name, &[POWER_OFF, change, rig::START_HOSTS, RUN_CRON])
     }
 
     /// Kills every process of a host, and deletes its files. The spare host takes the driver's role.
@@ -161,6 +198,13 @@ impl Machines {
     pub(super) fn tables(&self) -> String {
         let mut hosts = HOSTS.to_vec();
         hosts.retain(|host| self.has_spare || *host != self.address(Host::Spare));
+        let entry = |name: &str| {
+            let is_database = name == self.address(Host::Database);
+            let address = if is_database { self.database_address } else { name };
+            format!("{{ name = '{name}', address = '{address}' }}")
+        };
+        let hosts = hosts.into_iter().map(entry).collect::<Vec<_>>().join(", ");
+
         match self.place {
             Place::Local => "[volume.data]".to_owned(),
             Place::Hosts => format!(
@@ -168,7 +212,7 @@ impl Machines {
                  host = '{driver}'
                  [provider.own]
                  kind = 'ssh'
-                 hosts = {hosts:?}
+                 hosts = [{hosts}]
                  ssh_config = '{dir}/ssh_config'
                  [volume.data]
                  host = '{database}'",

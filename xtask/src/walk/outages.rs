@@ -1,4 +1,4 @@
-//! The actions in which a host loses its power, its free space or everything.
+//! The actions in which a host loses its power, its free space, its latest writes, its address or everything.
 
 use anyhow::Result;
 
@@ -9,6 +9,7 @@ use super::{
     project::{Fault, Role},
     promise::{Check, Promise},
     releases::Value,
+    reports::History,
     site::Site,
 };
 
@@ -40,6 +41,35 @@ impl Site {
             Promise::KeepsServing.within(self.patience, || self.serves())?;
         }
         self.machines.free_disk(host)?;
+        self.deploy_good(false)
+    }
+
+    /// The site must return by itself, with the release that the snapshot lacks.
+    pub(super) fn rewind(&mut self, host: Host) -> Result<()> {
+        self.machines.set_partitioned(false)?;
+        self.deploy_good(false)?;
+        self.machines.take_snapshot(host)?;
+        self.deploy_good(false)?;
+        let newest = self.client.query::<History>("history")?.newest();
+
+        self.machines.rewind(host)?;
+        Promise::Repairs.within(self.patience, || {
+            // The driver restarts once, and cannot answer meanwhile.
+            let history = self.client.query::<History>("history");
+            let is_back = history.is_ok_and(|history| history.newest() == newest);
+            Ok(Check::that(is_back, "the last release has left the history"))
+        })?;
+        Promise::Repairs.within(self.patience, || self.serves_working_copy())?;
+
+        // A snapshot from before a deploy may lack its secrets.
+        self.command("driver -d")?;
+        self.deploy_good(false)
+    }
+
+    pub(super) fn readdress(&mut self) -> Result<()> {
+        self.machines.set_partitioned(false)?;
+        self.deploy_good(false)?;
+        self.machines.readdress_database()?;
         self.deploy_good(false)
     }
 

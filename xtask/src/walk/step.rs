@@ -58,6 +58,8 @@ const PATTERNS_ON_HOSTS: &[(usize, &str)] = &[
     (10, "power-cut:driver|database|spare"),
     (8, "full-disk:driver|database|spare"),
     (6, "lose-host:driver|spare"),
+    (8, "rewind:driver|spare"),
+    (4, "readdress"),
     (20, "env-set|env-set|env-set-bad|env-unset|rollback-env"),
     (6, "env-on-server"),
 ];
@@ -175,6 +177,10 @@ pub(super) enum Action {
     FullDisk { host: Host },
     /// Destroy the driver's host or the spare one, recover as the tutorial says, and add an empty host
     LoseHost { host: Host },
+    /// Take a snapshot of the driver's host or the spare one, deploy, and boot it from that snapshot
+    Rewind { host: Host },
+    /// Boot the database's host at its other address, and deploy with that
+    Readdress,
     /// Apply one of the commands that the previous step suggested, if any
     Advice { index: usize },
 }

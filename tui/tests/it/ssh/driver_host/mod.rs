@@ -15,6 +15,7 @@ mod recovery;
 mod results;
 mod returns;
 mod service;
+mod snapshots;
 mod standbys;
 mod standing_orders;
 pub(crate) mod support;

@@ -88,6 +88,7 @@ impl Checkout {
             let address = Rig::address(host);
             writeln!(config, "Host web{host}.example.com\nHostName {address}").unwrap();
         }
+        writeln!(config, "Host new.example.com\nHostName {}", Rig::NEW_ADDRESS).unwrap();
         let file = self.bin().join("config");
         fs::create_dir_all(self.bin()).unwrap();
         fs::write(&file, config).unwrap();

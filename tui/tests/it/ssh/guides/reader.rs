@@ -56,6 +56,13 @@ pub(super) fn follow(name: &str, servers: usize) {
             Step::Run(command) => reader.expect_success(command),
             Step::Until(command) => until_true(command, || reader.run(command).0 == 0),
             Step::Destroy(server) => reader.rig.destroy(server),
+            Step::Reinstall(server) => {
+                reader.rig.destroy(server);
+                reader.rig.add_user(server);
+            }
+            Step::Snapshot(server) => reader.rig.snapshot(server),
+            Step::Rewind(server) => reader.rig.rewind(server),
+            Step::Readdress(server) => reader.rig.readdress(server),
         }
     }
     page.finish();

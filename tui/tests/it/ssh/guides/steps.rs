@@ -16,6 +16,14 @@ pub(super) enum Step<'a> {
     Until(&'a str),
     /// `<!-- destroy: NUMBER -->` kills a server and deletes its files.
     Destroy(usize),
+    /// `<!-- reinstall: NUMBER -->` also starts it again, empty.
+    Reinstall(usize),
+    /// `<!-- snapshot: NUMBER -->` saves a server's disk.
+    Snapshot(usize),
+    /// `<!-- rewind: NUMBER -->` boots it from that snapshot.
+    Rewind(usize),
+    /// `<!-- readdress: NUMBER -->` boots it at `new.example.com`.
+    Readdress(usize),
 }
 
 pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
@@ -57,6 +65,10 @@ fn step_of_comment(comment: &str) -> Step<'_> {
         Some(("run", command)) => Step::Run(command),
         Some(("until", command)) => Step::Until(command),
         Some(("destroy", server)) => Step::Destroy(server.parse().unwrap()),
+        Some(("reinstall", server)) => Step::Reinstall(server.parse().unwrap()),
+        Some(("snapshot", server)) => Step::Snapshot(server.parse().unwrap()),
+        Some(("rewind", server)) => Step::Rewind(server.parse().unwrap()),
+        Some(("readdress", server)) => Step::Readdress(server.parse().unwrap()),
         _ => panic!("`{comment}` is no step"),
     }
 }

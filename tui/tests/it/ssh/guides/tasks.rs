@@ -24,6 +24,7 @@ macro_rules! guides {
 }
 
 guides! {
+    a_server_has_changed: 2,
     add_a_server: 2,
     back_up_a_volume: 0,
     canary: 0,
@@ -34,7 +35,6 @@ guides! {
     fix_a_crashing_node: 0,
     fix_a_failed_deploy: 0,
     read_logs: 0,
-    replace_a_lost_server: 2,
     retire_a_server: 2,
     run_a_command: 0,
     schedule_a_job: 0,

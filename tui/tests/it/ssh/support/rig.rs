@@ -43,6 +43,9 @@ pub(crate) struct Rig {
 }
 
 impl Rig {
+    /// No host has it at first.
+    pub(crate) const NEW_ADDRESS: &str = "10.77.0.21";
+
     /// Starts `count` hosts that already have the binary. `None` if the test must be skipped.
     pub(crate) fn start(count: usize) -> Option<Self> {
         if !Path::new(SSHD).exists() {
@@ -232,6 +235,46 @@ impl Rig {
         }
     }
 
+    /// Saves the disk of a host at one instant, as its provider would.
+    pub(crate) fn snapshot(&self, host: usize) {
+        let dir = self.dir().display();
+        self.host(host).sh(&format!(
+            r#"signal() {{ for p in /proc/[0-9]*; do
+                [ "$p" != /proc/$$ ] && [ "$p/ns/net" -ef /proc/$$/ns/net ] || continue
+                kill -s "$1" "${{p#/proc/}}" || true
+            done 2>/dev/null; }}
+            signal STOP; cd {dir}; mkdir snapshot{host}
+            tar -C home{host} --exclude=./.levelhead/bin -cf - . 2>/dev/null | tar -C snapshot{host} -xpf -
+            cp -al home{host}/.levelhead/bin snapshot{host}/.levelhead; signal CONT"#
+        ));
+    }
+
+    /// Boots a host from its snapshot.
+    pub(crate) fn rewind(&mut self, host: usize) {
+        self.restore_snapshot(host, host);
+        self.reboot(host);
+    }
+
+    /// Powers `host` off, and gives it the disk in the snapshot of `original`.
+    pub(crate) fn restore_snapshot(&mut self, host: usize, original: usize) {
+        self.power_off(host);
+        let dir = self.dir().display();
+        self.hub.sh(&format!(
+            "cd {dir}; find home{host} -mindepth 1 -delete; cp -a snapshot{original}/. home{host}"
+        ));
+    }
+
+    /// Boots a host at [`Self::NEW_ADDRESS`].
+    pub(crate) fn readdress(&mut self, host: usize) {
+        self.power_off(host);
+        let new = Self::NEW_ADDRESS;
+        self.host(host).sh(&format!("ip addr flush dev eth0; ip addr add {new}/24 dev eth0"));
+
+        let known = fs::read_to_string(self.known_hosts()).unwrap();
+        fs::write(self.known_hosts(), known.replace(&Self::address(host), new)).unwrap();
+        self.reboot(host);
+    }
+
     /// Runs its arguments on a host as the owner of the home, without SSH. Before that, root runs
     /// `prepare` in a mount namespace of its own.
     pub(crate) fn as_login(&self, host: usize, prepare: &str) -> Command {
@@ -323,7 +366,9 @@ impl Rig {
     }
 
     pub(crate) fn start_sshd(&self, host: usize) {
-        let (dir, address) = (self.dir().display(), Self::address(host));
+        let dir = self.dir().display();
+        let has_moved = self.host(host).sh("ip -o addr").contains(Self::NEW_ADDRESS);
+        let address = if has_moved { Self::NEW_ADDRESS.to_owned() } else { Self::address(host) };
         let home = self.home_of_logins(host);
         let listeners = || self.host(host).sh("ss -Hltn sport = :22");
         until_true("the previous sshd is gone", || listeners().is_empty());
