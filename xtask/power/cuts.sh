@@ -29,6 +29,7 @@ export HOME=$dir XDG_STATE_HOME=$dir/state NO_COLOR=1
 fail() {
     echo "FAILED: $*" >&2
     tail -n 20 "$dir/last" >&2
+    guest 'tail -n 15 boot.log .levelhead/drivers/power/state/logs/*' >&2 || true
     levelhead status || true
     tail -n 20 "$dir/last" >&2
     exit 1

@@ -65,7 +65,7 @@ ip link set lo up
 ip address add 10.0.2.15/24 dev eth0
 ip link set eth0 up
 /usr/sbin/sshd -f /dev/null -h /etc/key -p 2222 -o StrictModes=no -o KexAlgorithms=curve25519-sha256
-cd && sed -n 's/^@reboot //p' /etc/crontab | sh
+cd && sed -n 's/^@reboot //p' /etc/crontab | sed 's,>/dev/null,>boot.log,' | sh
 while true; do sleep 3600; done
 EOF
 chmod +x root/bin/crontab root/boot.sh

@@ -21,7 +21,7 @@ use executor_util::{disk, mutex::locked};
 use reconciler_core::{
     desired::NodeSpec,
     id::{PlanHash, Uuid},
-    job::{Chore, FetchWarning, Input, JobChange, Outputs, Upload, fetch_round},
+    job::{Chore, FetchWarning, Input, JobChange, Outputs, Saved, Upload, fetch_round},
     observed::NodeRecord,
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -60,6 +60,7 @@ pub enum TransferError {
     Revoked(#[from] Revoked),
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Transfer {
     pub node: NodeRef,
     pub chore: Chore,
@@ -72,6 +73,7 @@ pub struct Transfer {
     round: Timestamp,
     /// True if the job, or one of its ranks, has used an attempt.
     has_failed: bool,
+    may_fall_back: bool,
     has_own_workdir: bool,
     /// For a preparation, with their full paths.
     pub(super) inputs: Vec<Input>,
@@ -100,6 +102,11 @@ fn run_of(record: &NodeRecord, uuid: Uuid) -> Run {
     Run { id, code, attempt: record.attempt.uuid.to_string(), resumes: record.resumes() }
 }
 
+/// False after a person has reset them.
+fn has_failures(record: &NodeRecord) -> bool {
+    record.own_failures() > 0 || record.excused_failures() > 0
+}
+
 impl Transfer {
     /// `None` if `record` has no outputs.
     pub(super) fn of(
@@ -113,13 +120,13 @@ impl Transfer {
         let options = &cx.work.options;
         let to = folder(&options.base_dir, &outputs.to);
         let mut ranks = Vec::new();
-        let mut has_failed = record.own_failures() > 0;
+        let mut has_failed = has_failures(record);
         if record.shares_outputs() {
             let group = cx.controller.cluster().group(&record.slot.group)?;
             let members = group.records().filter(|member| shape.wanted(&member.slot).is_some());
             for member in members {
                 ranks.push(Rank { slot: member.slot.to_string(), run: run_of(member, shape.uuid) });
-                has_failed |= member.own_failures() > 0;
+                has_failed |= has_failures(member);
             }
         }
         // Ranks with separate files could not go back together.
@@ -157,6 +164,7 @@ impl Transfer {
             run: run_of(record, shape.uuid),
             round,
             has_failed,
+            may_fall_back,
             inputs,
             has_own_workdir: shape.schedule(&record.slot.group).is_none(),
             is_local: !record.has_machine() && record.spec.site().is_none(),
@@ -226,7 +234,11 @@ impl Transfer {
             let own = &Rank { slot, run: self.run.clone() };
             let revision = &self.node.request.revision.to_string();
             let resume = Resume { own, ranks: &self.ranks, revision, has_failed: self.has_failed };
-            return Ok((JobChange::Prepared(put_back(&self.to, &resume, from, to)?), None));
+            let mut resumed = put_back(&self.to, &resume, from, to)?;
+            if !self.may_fall_back {
+                resumed.alternatives = 0;
+            }
+            return Ok((JobChange::Prepared(resumed), None));
         };
         let mut home = Home::open(&self.to, &slot, self.run.clone())?;
         let options = FetchOptions {
@@ -247,10 +259,10 @@ impl Transfer {
         }
         let logs = self.attempt.write(&home.notes()?)?;
         let Received { files, bytes, .. } = received;
-        Ok((
-            JobChange::Fetched { files, bytes, before, warning: self.warning(&received) },
-            Some(logs),
-        ))
+        let name = received.save.as_ref().map(|path| Redacted::new(&path.to_string_lossy()));
+        let saved = Saved { name, is_new: received.is_new_save };
+        let warning = self.warning(&received);
+        Ok((JobChange::Fetched { files, bytes, before, warning, saved }, Some(logs)))
     }
 
     fn warning(&self, received: &Received) -> Option<FetchWarning> {

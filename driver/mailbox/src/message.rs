@@ -52,7 +52,10 @@ pub enum Message {
     /// The load of a group with `autoscale` was read.
     Load(GroupId, LoadReading),
     /// Providers have looked for their GPUs, perhaps for a request.
-    Surveyed(Vec<(ProviderName, GpuSurveys)>, Option<Request>),
+    Surveyed(
+        Vec<(ProviderName, GpuSurveys, reconciler_core::observed::GpuMemory)>,
+        Option<Request>,
+    ),
     Checked(Box<Checked>),
     /// Images were checked against the supply policy.
     Verified(Occasion, Vec<ImageVerdict>),

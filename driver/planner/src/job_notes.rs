@@ -129,6 +129,16 @@ pub(crate) fn add_notes(
             );
             found.insert((name, note));
         }
+
+        if live.group(name) != target.group(name) {
+            let repeated = job::repeated_trials(cluster, live, target, name);
+            if repeated > 0 {
+                let note = format!(
+                    "Trials that have completed run again: {repeated}. To leave them alone, use `up --keep-finished`."
+                );
+                found.insert((name, note));
+            }
+        }
     }
     for (group, note) in found {
         notes.entry(group.clone()).or_default().push(note);

@@ -120,6 +120,12 @@ pub struct JobView {
     pub gpu: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback: Option<reconciler_core::job::Fallback>,
+    /// The save that it got at its last start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resumed_from: Option<String>,
+    /// The save from which it would resume, while it has not completed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newest_save: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<reconciler_core::job::Upload>,
     /// When its idle machine is stopped.

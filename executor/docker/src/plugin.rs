@@ -305,6 +305,12 @@ impl DockerPlugin {
 }
 
 impl Gpus for DockerPlugin {
+    fn memory(&self, _run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
+        Box::pin(async move {
+            if self.has_local_gpus() { [(None, gpus::memory().await)].into() } else { [].into() }
+        })
+    }
+
     fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
         Box::pin(async move {
             let survey = match &self.provider.options.gpus {

@@ -1,6 +1,6 @@
 //! Finds and measures the GPUs of this machine with `nvidia-smi`.
 
-use std::{io, path::Path, time::Duration};
+use std::{collections::BTreeMap, io, path::Path, time::Duration};
 
 use executor_util::{
     task::spawn_blocking,
@@ -39,6 +39,12 @@ pub async fn survey() -> GpuSurvey {
             GpuSurvey::Failed(format!("nvidia-smi: {}", error.describe(str::to_owned)).into())
         }
     }
+}
+
+/// The MiB in use on each GPU of this machine.
+pub async fn memory() -> BTreeMap<u32, u64> {
+    let devices = query(SURVEY_TIMEOUT).await.unwrap_or_default();
+    devices.iter().filter_map(|device| Some((device.index, device.memory_mib?))).collect()
 }
 
 /// Adds the use of each node's own GPUs to its sample.

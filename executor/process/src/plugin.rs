@@ -410,6 +410,10 @@ impl Usage for ProcessPlugin {
 }
 
 impl Gpus for ProcessPlugin {
+    fn memory(&self, _run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
+        Box::pin(async move { [(None, gpus::memory().await)].into() })
+    }
+
     fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
         Box::pin(async move {
             let mut survey = match &self.gpus {

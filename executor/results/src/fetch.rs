@@ -4,7 +4,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, BufRead, Write},
-    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
 
@@ -46,6 +45,10 @@ pub struct Received {
     pub surplus: u64,
     /// After a last fetch, the folder with a save that looks cut off, and so has replaced no result.
     pub held_back: Option<PathBuf>,
+    /// Names the newest state.
+    pub save: Option<PathBuf>,
+    /// True if the job has saved since the last fetch.
+    pub is_new_save: bool,
 }
 
 impl Home {
@@ -72,21 +75,28 @@ impl Home {
         let has_data = whole.iter().flatten().any(|item| item.size() > 0 && !item.is_log);
         let here: Vec<Item> =
             seen.iter().filter(|one| one.is_here).map(|one| one.item.clone()).collect();
-        self.record(whole, &here, options);
+        let is_new_save = self.record(whole, &here, options);
         self.index.note_skipped(seen.iter().map(|one| &one.item), options.round);
 
         let listed: BTreeSet<&Path> = seen.iter().map(|one| one.item.path()).collect_tree();
-        let (shown, hidden) = self.split(here, options.moment);
-        let deleted = self.deleted(&listed, &shown, options.mirror && has_data);
+        // The files of a job that has gone back are older than the results, until it saves again.
+        let has_gone_back = self.index.states.has_gone_back();
+        let (shown, hidden) =
+            if has_gone_back { (Vec::new(), here) } else { self.split(here, options.moment) };
+        let mirror = options.mirror && has_data;
+        let deleted =
+            if has_gone_back { Vec::new() } else { self.deleted(&listed, &shown, mirror) };
         self.keep_versions(&shown, &deleted, &hidden)?;
         self.show(shown, &deleted)?;
 
         let mut received = self.count(&listed);
+        received.save = self.index.states.newest_proven().and_then(State::name);
+        received.is_new_save = is_new_save;
         received.failed =
             seen.iter().find(|one| !one.is_here).map(|one| one.item.path().to_owned());
         if options.moment == Moment::Running {
             received.obstacle = self.index.obstacle();
-        } else if hidden.iter().any(Item::is_data) {
+        } else if !has_gone_back && hidden.iter().any(Item::is_data) {
             received.held_back = Some(self.keep_unfinished(&hidden)?);
         }
         Ok(received)
@@ -115,8 +125,6 @@ impl Home {
             seen.push(Seen {
                 item: Item::clone(newest.unwrap_or(&item)),
                 unsettled: listing.unsettled.get(&position).copied(),
-                has_its_end: newest
-                    .is_some_and(|new| ends_like_json(&self.staging().path_of(new), new.size())),
                 is_here: newest.is_some() || !wanted.contains_key(&position),
             });
         }
@@ -134,9 +142,15 @@ impl Home {
                 .into_iter()
                 .find(|items| has(items, item))
                 .map(|items| items[item.path()]);
-            item.is_log &= known.is_none_or(|known| known.is_log);
+            let is_open = matches!(unsettled, Some(Unsettled::Open | Unsettled::Busy));
+
+            // A save that is finished since the last fetch has grown too.
+            let was_saved = moment == Moment::Running
+                && !is_open
+                && before.is_some_and(|before| before.is_open && !before.is_log);
+            item.is_log = known.map_or(item.is_log && !was_saved, |known| known.is_log);
             item.is_open = match moment {
-                Moment::Running => matches!(unsettled, Some(Unsettled::Open | Unsettled::Busy)),
+                Moment::Running => is_open,
                 Moment::Completed => false,
                 Moment::Interrupted | Moment::FailedEarly => {
                     known.or(before.copied()).is_some_and(|known| known.is_open)
@@ -145,7 +159,8 @@ impl Home {
         }
     }
 
-    fn record(&mut self, whole: Option<Vec<Item>>, here: &[Item], options: FetchOptions) {
+    /// Returns true if the job has saved since the last fetch.
+    fn record(&mut self, whole: Option<Vec<Item>>, here: &[Item], options: FetchOptions) -> bool {
         let FetchOptions { moment, round, keep, .. } = options;
         let index = &mut self.index;
         let is_running = moment == Moment::Running;
@@ -159,9 +174,11 @@ impl Home {
             .as_deref()
             .map(by_path)
             .is_none_or(|whole| here.iter().any(|item| !has(&whole, item)));
+        let mut is_new_save = false;
         if let Some(items) = whole {
             // The end of a workload is the likeliest moment for half a save, so it pushes out no state.
-            states.add(items, index.carrying.is_some(), round, keep + usize::from(!is_running));
+            let keep = keep + usize::from(!is_running);
+            is_new_save = states.add(items, index.carrying.is_some(), round, keep);
             if !is_running && let Some(last) = states.newest_mut() {
                 last.until = Timestamp::MAX;
             }
@@ -172,6 +189,7 @@ impl Home {
         index.has_failed_early = moment == Moment::FailedEarly && !is_unfinished;
         index.newer_on =
             if is_running { NewerOn::Attempt(self.run.attempt.clone()) } else { NewerOn::None };
+        is_new_save
     }
 
     /// The items for the folder of results, and the others. An unfinished save replaces no file there.
@@ -295,11 +313,4 @@ impl Home {
         }
         received
     }
-}
-
-fn ends_like_json(path: &Path, size: u64) -> bool {
-    let mut end = [0; 3];
-    let read =
-        fs::File::open(path).and_then(|file| file.read_exact_at(&mut end, size.saturating_sub(3)));
-    read.is_ok() && end.is_ascii() && end.trim_ascii_end().ends_with(b"}")
 }

@@ -13,7 +13,7 @@ use reconciler_model::{time::Timestamp, tree::CollectTree as _};
 use crate::{
     copies::database_of,
     index::{Index, Skipped},
-    names::{self, Numbered},
+    names,
     wire::{ByPath, Item, Kind, Unsettled, by_path, bytes, has},
 };
 
@@ -37,8 +37,6 @@ pub(crate) struct Seen {
     pub(crate) unsettled: Option<Unsettled>,
     /// False if it changed or went while it was being sent.
     pub(crate) is_here: bool,
-    /// True if it ends like a whole JSON document, such as a notebook.
-    pub(crate) has_its_end: bool,
 }
 
 pub(crate) struct Judge<'a> {
@@ -82,15 +80,16 @@ impl<'a> Judge<'a> {
             let is_unfinished = target.ancestors().any(|path| unfinished.contains(path));
             if has(&self.last, item) || (*is_here && !is_unfinished) {
                 items.push(item.clone());
-            } else if let Some(before) = before {
-                // A file that never arrives must not hold back the others.
-                let is_hopeless = !is_here
-                    && self.skipped.get(item.path()).is_some_and(|one| one.streak.is_long());
-                if before.is_data() && !before.is_open && !is_hopeless {
-                    return None;
-                }
-                items.push(before.clone());
+                continue;
             }
+
+            // The new versions of the others belong neither with its old version, nor without it. Only a
+            // file that comes and goes between two fetches is not missed.
+            let has_old_version = before.is_some_and(|old| old.version().is_some());
+            if has_old_version || (!is_here && self.skipped.contains_key(item.path())) {
+                return None;
+            }
+            items.extend(before.cloned());
         }
         Some(items)
     }
@@ -119,7 +118,10 @@ impl<'a> Judge<'a> {
                 };
                 let closed =
                     self.last.values().copied().filter(|old| old.is_data() && !old.is_open);
-                closed.filter(is_gone).max_by_key(|old| old.size())
+                closed
+                    .filter(is_gone)
+                    .filter(|old| !names::is_lock(old.path()))
+                    .max_by_key(|old| old.size())
             })
     }
 
@@ -131,118 +133,71 @@ impl<'a> Judge<'a> {
         !(self.is_overdue(item) || (keeps_changing && item.size() >= before.size()))
     }
 
+    /// False for a file that is small beside the others, such as a log or settings.
+    fn may_be_save(&self, item: &Item) -> bool {
+        let data = self.seen.iter().map(|one| &one.item).filter(|item| item.is_data());
+        item.size() >= data.map(Item::size).max().unwrap_or(0) / 4
+    }
+
     /// The file that a workload wrote last, if that looks cut off.
     fn cut_off(&self) -> Option<&'a Item> {
-        let last = self
-            .changed()
-            .filter(|one| one.item.is_data())
-            .max_by_key(|one| one.item.modified())?;
-        if last.has_its_end {
-            return None;
-        }
-        let newest = &last.item;
+        let changed = self.changed().map(|one| &one.item).filter(|item| item.is_data());
+        let newest = changed.max_by_key(|item| item.modified())?;
         let before = self.predecessor(newest)?;
+
         // The workload may have ended during this fetch. One that still runs at the next has meant that size.
         let was_closed = self.skipped.get(newest.path()).is_some_and(|one| !one.item.is_open);
-        let has_waited =
-            was_closed || self.index.doubt.is_some_and(|doubt| doubt.is_overdue(self.now));
         if self.moment == Moment::Running
-            && (has_waited || newest.is_open || before.size() < TRIVIAL)
+            && (was_closed || newest.is_open || before.size() < TRIVIAL)
         {
             return None;
         }
-        let largest =
-            self.seen.iter().filter(|one| one.item.is_data()).map(|one| one.item.size()).max()?;
-        (is_much_smaller(newest.size(), before.size()) && before.size() >= largest / 4)
+        (is_much_smaller(newest.size(), before.size()) && self.may_be_save(before))
             .then_some(newest)
     }
 
     /// The files and folders of a save that goes on.
     fn unfinished(&self) -> BTreeSet<PathBuf> {
         let mut files = Vec::new();
-        for Seen { item, is_here, unsettled, .. } in self.changed().filter(|one| one.item.is_data())
-        {
-            let is_emptied = item.size() == 0
-                && self.last.get(item.path()).is_some_and(|old| old.size() >= TRIVIAL);
-            if ((item.is_open || is_emptied) && self.is_being_saved(item, *unsettled))
-                || (!is_here && !item.is_open)
+        for one in self.changed().filter(|one| one.item.is_data()) {
+            if !one.is_here
+                || (self.is_in_flux(one) && self.is_being_saved(&one.item, one.unsettled))
             {
-                files.push(item);
+                files.push(&one.item);
             }
         }
         files.extend(self.cut_off());
-        let mut paths = self.unfinished_checkpoints();
-        for file in files {
-            paths.insert(file.path().to_owned());
-            paths.extend(self.rest_of_save(file));
-        }
-        paths
-    }
-
-    /// The new folder of `file`, or else the new files beside it that have its number.
-    fn rest_of_save(&self, file: &Item) -> Vec<PathBuf> {
-        let folder = file.path().parent().unwrap_or(Path::new(""));
-        let has_sibling_folder =
-            self.predecessor(file).is_some_and(|before| !before.path().starts_with(folder));
-        if has_sibling_folder && !self.is_worked_in(folder) {
-            return vec![folder.to_owned()];
-        }
-        let Some(number) = names::numbers(file.path()).into_iter().max() else { return Vec::new() };
-        let new =
-            self.changed().map(|one| one.item.path()).filter(|path| !self.last.contains_key(path));
-        new.filter(|path| path.parent() == Some(folder) && names::numbers(path).contains(&number))
-            .map(Path::to_owned)
+        files
+            .into_iter()
+            .map(|file| self.new_folder_of(file).unwrap_or(file.path()).to_owned())
             .collect()
     }
 
-    /// True for the folder of a run. That of a checkpoint is written once, and has no log.
-    fn is_worked_in(&self, folder: &Path) -> bool {
-        let mut within =
-            self.seen.iter().map(|one| &one.item).filter(|item| item.path().starts_with(folder));
-        within.any(|item| {
-            let is_rewritten = self
-                .skipped
-                .get(item.path())
-                .is_some_and(|before| !before.item.is_open && before.item.kind != item.kind);
-            (item.is_log
-                && (item.is_open || item.path().extension().is_some_and(|end| end == "log")))
-                || is_rewritten
-                || self.last.contains_key(item.path())
-                || self.is_overdue(item)
-        })
+    /// True if the file is open or empty, or has just been written to a new folder that may get more.
+    fn is_in_flux(&self, Seen { item, unsettled, .. }: &Seen) -> bool {
+        let is_recent = *unsettled == Some(Unsettled::Unfinished);
+        if !item.is_open && !is_recent && item.size() > 0 {
+            return false;
+        }
+
+        let Some(before) = self.predecessor(item) else { return false };
+        if before.path() == item.path() {
+            return item.is_open || (item.size() == 0 && before.size() >= TRIVIAL);
+        }
+        self.may_be_save(before)
+            && (item.is_open || (is_recent && self.new_folder_of(item).is_some()))
     }
 
-    /// The newest numbered folder of each series, if it changes or has fewer files than the one before.
-    fn unfinished_checkpoints(&self) -> BTreeSet<PathBuf> {
-        let mut folders: BTreeMap<Numbered, Vec<&Seen>> = BTreeMap::new();
-        for one in self.seen {
-            if let Some(checkpoint) = one.item.checkpoint() {
-                folders
-                    .entry(checkpoint)
-                    .or_default()
-                    .extend((one.item.kind != Kind::EmptyFolder).then_some(one));
-            }
-        }
-        let mut all_series: BTreeMap<&Path, Vec<_>> = BTreeMap::new();
-        for (checkpoint, files) in &folders {
-            all_series.entry(&checkpoint.series).or_default().push((&checkpoint.path, files));
-        }
-        let mut unfinished = BTreeSet::new();
-        for mut all in all_series.into_values() {
-            let Some((path, files)) = all.pop() else { continue };
-            let before = all.pop().map(|(_, files)| files.len());
-            let has_open_file = before.is_some() && files.iter().any(|one| one.item.is_open);
-            let may_be_run = before.is_none() && names::is_number(path);
-            let changes = files
-                .iter()
-                .any(|one| one.unsettled == Some(Unsettled::Unfinished) || !one.is_here);
-            if (files.len() < before.unwrap_or(1) || has_open_file || (changes && !may_be_run))
-                && !self.is_worked_in(path)
-            {
-                unfinished.insert(path.clone());
-            }
-        }
-        unfinished
+    /// The folder of `file`, if it is a new one beside that of an earlier save.
+    fn new_folder_of(&self, file: &'a Item) -> Option<&'a Path> {
+        let before = self.predecessor(file)?.path();
+        let folders = file.path().ancestors().skip(1);
+        let folder = folders.take_while(|folder| !before.starts_with(folder)).last()?;
+        let is_known = self.last.keys().any(|path| path.starts_with(folder) && *path != folder);
+        // The folder of a whole run is new once too, but it has a log.
+        let has_log =
+            self.seen.iter().any(|one| one.item.is_log && one.item.path().starts_with(folder));
+        (!is_known && !has_log).then_some(folder)
     }
 
     /// The files of the last state that the job has deleted without a successor. They stay in the next, because

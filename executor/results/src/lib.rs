@@ -7,7 +7,7 @@
 //! A fetch may happen in the middle of a save, and no rule can always tell. So the driver keeps several
 //! *states*, each a list of files. A replacement gets the best one, and the one before if that fails.
 //!
-//! - On the node, `scan` lists the folder, `saves` waits for a quiet moment, `copies` freezes open files,
+//! - On the node, `scan` lists the folder, `saves` waits for a quiet moment, `copies` freezes busy files,
 //!   and `restore` takes a state back.
 //! - On the driver's machine, `home` has the files, `index` their list and `versions` the replaced ones.
 //!   `fetch` adds a state, `judge` decides whether it looks whole, and `states` ranks them. `resume`

@@ -1,4 +1,4 @@
-//! Guesses checkpoints and logs from their names. A wrong guess changes only the order of the states.
+//! Guesses checkpoints from their names. A wrong guess changes only the order of the states.
 
 use std::{
     ffi::OsStr,
@@ -19,8 +19,6 @@ const CHECKPOINT_WORDS: [&str; 12] = [
     "step",
     "tmp",
 ];
-const LOG_EXTENSIONS: [&str; 9] =
-    ["csv", "err", "jsonl", "log", "ndjson", "out", "tsv", "txt", "wandb"];
 
 /// The place of a checkpoint among the others of its trainer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,7 +54,7 @@ impl Numbered {
     }
 }
 
-pub(crate) fn is_number(path: &Path) -> bool {
+fn is_number(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().iter().all(u8::is_ascii_digit))
 }
 
@@ -73,22 +71,9 @@ pub(crate) fn without_digits(path: &Path) -> String {
     text
 }
 
-pub(crate) fn is_log(path: &Path) -> bool {
-    // TensorBoard's files end with the machine's name.
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    name.split('.').any(|part| part == "tfevents")
-        || path.extension().is_some_and(|found| LOG_EXTENSIONS.iter().any(|known| found == *known))
-}
-
 /// True for Levelhead's own entries at the top of a folder. They are never transferred.
 pub(crate) fn is_reserved(path: &Path) -> bool {
     path.iter().next().is_some_and(|first| first == ".levelhead" || first == ".levelhead-partial")
-}
-
-/// The numbers in the last name of `path`.
-pub(crate) fn numbers(path: &Path) -> Vec<u64> {
-    let name = path.file_stem().unwrap_or_default().to_string_lossy();
-    name.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
 }
 
 /// True for a log whose rows may be the job's work, and not only its diary.

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File, Permissions},
-    io::{self, BufRead, BufReader, Write},
+    io::{self, BufRead, Write},
     os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
     path::{Component, Path, PathBuf},
 };
@@ -14,7 +14,7 @@ use reconciler_model::tree::CollectTree as _;
 
 use crate::{
     names,
-    wire::{self, CHUNK, Header, Item, Kind, Listing, Trailer, Version, Wanted, at},
+    wire::{self, Header, Item, Kind, Listing, Trailer, Version, Wanted, at},
 };
 
 /// The bytes after which the kernel is asked to begin writing, so that the last sync is short.
@@ -88,7 +88,7 @@ impl Staging {
     }
 
     /// Gets the `wanted` items, which are keyed by their positions in the listing. Returns those that are
-    /// intact, in the version that has arrived. A log goes on from its copy in `dir`.
+    /// intact, in the version that has arrived. A file that has grown goes on from its copy in `dir`.
     pub(crate) fn download(
         &self,
         wanted: &BTreeMap<usize, &Item>,
@@ -103,12 +103,16 @@ impl Staging {
         let mut requests = Vec::new();
         let mut beginnings = BTreeMap::new();
         for (position, item) in &files {
-            let beginning = self.beginning(item, dir).map_err(at(item.path()))?;
+            let source = self.beginning(item, dir).map_err(at(item.path()))?;
             let hash =
-                beginning.as_ref().map(|hash| hash.finalize().to_string()).unwrap_or_default();
-            let offset = beginning.as_ref().map_or(0, Hasher::count);
-            requests.push(Wanted { position: **position, offset, hash });
-            beginnings.extend(beginning.map(|hash| (**position, hash)));
+                source.as_deref().map_or(Ok(Hasher::new()), hash_of).map_err(at(item.path()))?;
+            let offset = hash.count();
+            requests.push(Wanted {
+                position: **position,
+                offset,
+                hash: hash.finalize().to_string(),
+            });
+            beginnings.extend(source.map(|source| (**position, (source, hash))));
         }
         wire::write(to, &requests)?;
         to.flush()?;
@@ -116,34 +120,38 @@ impl Staging {
         let mut arrived: Vec<Item> = others.copied().cloned().collect();
         for (position, item) in files {
             let Some(header) = wire::read::<Option<Header>>(from)? else { continue };
-            let hash = beginnings.remove(position).unwrap_or_default();
-            if download_file(&self.path_of(item), &header, hash, from).map_err(at(item.path()))? {
-                // A file with the name of a log may be a checkpoint in text.
-                let is_rewritten = header.offset == 0
-                    && dir.join(item.path()).metadata().is_ok_and(|old| old.len() > 0);
-                arrived.push(Item {
-                    kind: Kind::File(header.version),
-                    is_log: item.is_log && !is_rewritten,
-                    ..Item::clone(item)
-                });
+            let staged = self.path_of(item);
+            let mut hash = Hasher::new();
+            if let Some((source, known)) = beginnings.remove(position)
+                && header.offset == known.count()
+            {
+                if source != staged {
+                    io::copy(&mut File::open(source)?, &mut File::create(&staged)?)?;
+                }
+                hash = known;
+            }
+
+            if download_file(&staged, &header, hash, from).map_err(at(item.path()))? {
+                let earlier = dir.join(item.path()).metadata().map_or(0, |old| old.len());
+                let has_grown = header.offset == earlier || (item.is_log && header.offset > 0);
+                let is_log = if earlier > 0 { has_grown } else { item.is_log };
+                let kind = Kind::File(header.version);
+                arrived.push(Item { kind, is_log, ..Item::clone(item) });
             }
         }
         Ok(arrived)
     }
 
-    /// The hash of the bytes of `item` that may be here already.
-    fn beginning(&self, item: &Item, dir: &Path) -> io::Result<Option<Hasher>> {
+    /// The file here that may have the first bytes of `item`.
+    fn beginning(&self, item: &Item, dir: &Path) -> io::Result<Option<PathBuf>> {
         let staged = self.path_of(item);
-        let earlier = dir.join(item.path());
-        let has_grown = |found: fs::Metadata| found.is_file() && found.len() <= item.size();
-        if item.is_log && !staged.exists() && earlier.symlink_metadata().is_ok_and(has_grown) {
-            io::copy(&mut File::open(earlier)?, &mut File::create(&staged)?)?;
+        if staged.try_exists()? {
+            return Ok(Some(staged));
         }
-        let Some(file) = if_found(File::open(staged))? else { return Ok(None) };
-        let length = file.metadata()?.len();
-        let mut hash = Hasher::new();
-        wire::copy(&mut BufReader::with_capacity(CHUNK, file), &mut io::sink(), length, &mut hash)?;
-        Ok(Some(hash))
+
+        let earlier = dir.join(item.path());
+        let is_shorter = |found: fs::Metadata| found.is_file() && found.len() < item.size();
+        Ok(earlier.symlink_metadata().is_ok_and(is_shorter).then_some(earlier))
     }
 
     /// The machine that sent the files may be destroyed next.
@@ -189,6 +197,12 @@ impl Staging {
     }
 }
 
+fn hash_of(path: &Path) -> io::Result<Hasher> {
+    let mut hash = Hasher::new();
+    hash.update_reader(File::open(path)?)?;
+    Ok(hash)
+}
+
 /// Returns false, and keeps nothing, if the hash differs. `hash` is that of the bytes that `path` has.
 fn download_file(
     path: &Path,
@@ -197,10 +211,8 @@ fn download_file(
     from: &mut dyn BufRead,
 ) -> io::Result<bool> {
     let mut file = File::options().create(true).append(true).open(path)?;
-    if offset != hash.count() {
-        file.set_len(0)?;
-        hash.reset();
-    }
+    file.set_len(hash.count())?;
+
     let mut done = offset;
     while done < version.size {
         let length = WRITE_BEHIND.min(version.size - done);

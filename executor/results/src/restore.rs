@@ -8,6 +8,7 @@ use std::{
     fs,
     io::{self, BufRead, Write},
     path::Path,
+    time::{Duration, SystemTime},
 };
 
 use executor_util::atomic_file::{if_found, write_private};
@@ -19,8 +20,13 @@ use crate::{
     names,
     receive::{Staging, is_in, make_room, read_listing, remove_empty_parents},
     scan::Scan,
-    wire::{self, Item, at},
+    wire::{self, Item, Kind, at},
 };
+
+/// The kernel's clock for `ctime` may stand still for this long.
+const CTIME_TICK: Duration = Duration::from_millis(11);
+/// Only this many of the newest files and folders are worth that wait.
+const SPACED_MAX: usize = 200;
 
 /// The first message of a restore.
 #[derive(Serialize, Deserialize)]
@@ -29,6 +35,7 @@ pub(crate) struct Order {
     /// True if the last fetch was from a run whose files this one must not find.
     pub(crate) follows_other_run: bool,
     pub(crate) keep: Keep,
+    /// Only the nodes of 0.1.4 read it.
     #[serde(default)]
     pub(crate) is_shared: bool,
 }
@@ -66,10 +73,8 @@ pub fn restore(
     }
     // Without a marker, the files are from a person or from a release that wrote none.
     let keeps = !is_foreign
-        && last.is_none_or(|last| {
-            [Keep::Always, Keep::IfLeftBy(last.attempt)].contains(&order.keep)
-                || (!order.is_shared && has_progress_elsewhere(data, &dir, &items))
-        });
+        && last
+            .is_none_or(|last| [Keep::Always, Keep::IfLeftBy(last.attempt)].contains(&order.keep));
     let had_files = fs::read_dir(&dir)?.next().is_some();
     let displaced = own.join("displaced");
     if !keeps {
@@ -86,27 +91,42 @@ pub fn restore(
     }
     staging.sync(&arrived)?;
     staging.install(&arrived, &dir, Some(&displaced))?;
+    if !keeps || !had_files {
+        put_in_order_of_time(&dir, &items).map_err(at(&dir))?;
+    }
     write_private(&marker, &serde_json::to_vec(&order.run)?)?;
     wire::write(to, &(keeps && had_files))?;
     to.flush()
 }
 
-/// True if the job has changed a few small files in `data` since the state `items`, such as a cursor. Those
-/// would not go back with its outputs in `dir`, and it would then skip the work in between.
-fn has_progress_elsewhere(data: &Path, dir: &Path, items: &[Item]) -> bool {
-    const CURSOR_MAX: u64 = 1 << 20;
-    let saved_at =
-        items.iter().filter(|item| !names::is_log(item.path())).filter_map(Item::modified).max();
-    let all = Scan::of(data).unwrap_or_default().found;
-    let (inside, outside): (Vec<_>, Vec<_>) = all
-        .iter()
-        .map(|found| &found.item)
-        .partition(|item| data.join(item.path()).starts_with(dir));
-    let is_newer = |item: &&Item| {
-        item.modified() > saved_at && item.path().extension().is_none_or(|end| end != "log")
-    };
-    inside.iter().any(is_newer)
-        && (1..CURSOR_MAX).contains(&wire::bytes(outside.into_iter().filter(is_newer)))
+/// Touches the files and folders from the oldest to the newest, since a trainer may look for its last save
+/// by `mtime` or by `ctime`. A folder gets the time of its newest file.
+#[expect(clippy::disallowed_methods, reason = "this runs in a process of its own")]
+fn put_in_order_of_time(dir: &Path, items: &[Item]) -> io::Result<()> {
+    let mut times: BTreeMap<&Path, SystemTime> = BTreeMap::new();
+    let oldest = items.iter().filter_map(Item::modified).min().unwrap_or_else(SystemTime::now);
+    for item in items {
+        // Opening a link would touch its target.
+        let is_link = matches!(item.kind, Kind::Link(_) | Kind::OutsideLink(_));
+        let modified = item.modified().unwrap_or(oldest);
+        for path in item.path().ancestors().skip(is_link.into()) {
+            let time = times.entry(path).or_insert(modified);
+            *time = modified.max(*time);
+        }
+    }
+
+    let mut in_order: Vec<_> = times.into_iter().map(|(path, time)| (time, path)).collect();
+    in_order.sort();
+    let spaced_from = in_order.len().saturating_sub(SPACED_MAX);
+    let mut previous = oldest;
+    for (position, (time, path)) in in_order.into_iter().enumerate() {
+        if position >= spaced_from && time > previous {
+            std::thread::sleep(CTIME_TICK);
+        }
+        fs::File::open(dir.join(path))?.set_modified(time)?;
+        previous = time;
+    }
+    Ok(())
 }
 
 /// True if `path` can be added to `dir` without replacing anything.

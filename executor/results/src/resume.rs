@@ -7,7 +7,11 @@ use std::{
     time::SystemTime,
 };
 
-use reconciler_model::{observed::job::Fallback, time::Timestamp};
+use reconciler_model::{
+    observed::job::{Fallback, Resumed},
+    redact::Redacted,
+    time::Timestamp,
+};
 
 use crate::{
     home::{Home, Run, has_real_parents},
@@ -15,6 +19,7 @@ use crate::{
     restore::{Keep, Order},
     send::send,
     shared,
+    states::State,
     wire::{self, Item, Kind, Listing, Version, by_path, has},
 };
 
@@ -39,7 +44,7 @@ pub fn put_back(
     resume: &Resume<'_>,
     from: &mut dyn BufRead,
     to: &mut dyn Write,
-) -> io::Result<Option<Fallback>> {
+) -> io::Result<Resumed> {
     let is_shared = !resume.ranks.is_empty();
     let ranks = if is_shared { resume.ranks } else { std::slice::from_ref(resume.own) };
     let own = ranks
@@ -70,7 +75,7 @@ pub fn put_back(
     let sources: Vec<_> = merged.iter().map(|(rank, item)| homes[*rank].source_of(item)).collect();
     let items = merged.into_iter().map(|(_, item)| item.clone()).collect();
     let order = homes[own].order(is_shared);
-    let fallback = homes[own].fallback();
+    let resumed = homes[own].resumed();
     // The other ranks read these states while they are being sent.
     drop(homes);
     wire::write(to, &order)?;
@@ -83,7 +88,7 @@ pub fn put_back(
     )?;
     // The node of an older release says nothing.
     let has_kept_its_files = !from.fill_buf()?.is_empty() && wire::read::<bool>(from)?;
-    Ok(if has_kept_its_files { None } else { fallback })
+    Ok(if has_kept_its_files { Resumed { fallback: None, save: None, ..resumed } } else { resumed })
 }
 
 /// Rejects states until the newest of each rank is the one to send. A second call changes nothing.
@@ -148,11 +153,20 @@ impl Home {
         self.index.states.newest().map(|state| state.from)
     }
 
-    fn fallback(&self) -> Option<Fallback> {
+    fn resumed(&self) -> Resumed {
+        if !self.resumes() {
+            return Resumed::default();
+        }
+
         let states = &self.index.states;
         let is_rejected = states.whole.last().is_some_and(|last| last.is_rejected);
-        (self.resumes() && (is_rejected || states.unfinished.is_some()))
-            .then(|| Fallback { fetched_at: self.chosen_at(), is_rejected })
+        let fallback = Fallback { fetched_at: self.chosen_at(), is_rejected };
+        let save = states.newest().and_then(State::name);
+        Resumed {
+            fallback: (is_rejected || states.unfinished.is_some()).then_some(fallback),
+            save: save.map(|path| Redacted::new(&path.to_string_lossy())),
+            alternatives: states.alternatives().try_into().unwrap_or(u32::MAX),
+        }
     }
 
     fn source_of(&self, item: &Item) -> PathBuf {

@@ -108,32 +108,19 @@ impl Scan {
 
 /// The files that some process has open for writing.
 pub(crate) struct Writers {
-    found_at: SystemTime,
     files: BTreeMap<FileId, WrittenFile>,
 }
 
 impl Writers {
-    /// The kernel dates files by a clock that lags by up to this much.
-    const LAG: Duration = Duration::from_millis(20);
-
     pub(crate) fn find() -> Self {
-        let found_at = SystemTime::now() - Self::LAG;
         let written = table::processes().into_iter().flatten().flat_map(table::written_files);
         let files =
             written.filter_map(|file| Some((FileId::of(&fs::metadata(file.path()).ok()?), file)));
-        Self { found_at, files: files.collect_tree() }
+        Self { files: files.collect_tree() }
     }
 
     pub(crate) fn have(&self, file: FileId) -> bool {
         self.files.contains_key(&file)
-    }
-
-    /// Like [`Self::have`], for a file that may have been opened since they were found.
-    pub(crate) fn have_now(&mut self, file: &Metadata) -> bool {
-        if changed_at(file) >= self.found_at {
-            *self = Self::find();
-        }
-        self.have(FileId::of(file))
     }
 
     /// True if `file` was opened for appending.

@@ -4,38 +4,33 @@ use std::{
     collections::BTreeMap,
     fs::File,
     io::{self, BufRead, BufReader, BufWriter, Read as _, Seek as _, Write},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use blake3::Hasher;
-use executor_util::atomic_file::if_found;
+use executor_util::{atomic_file::if_found, disk::Room};
 
-use crate::{
-    scan::Writers,
-    wire::{self, CHUNK, Header, Item, Listing, Trailer, Version, Wanted, at},
-};
+use crate::wire::{self, CHUNK, Header, Listing, Trailer, Unsettled, Version, Wanted, at};
 
 /// The files that are opened at the start, so that a trainer may delete them during a long transfer.
 const OPEN_MAX: usize = 512;
-/// Files up to this size are sent first, and in their newest version. Some change at every step.
-const SMALL: u64 = 1 << 20;
 
-/// `sources` has the place of each item. `writers` is `None` if no workload runs.
+/// `sources` has the place of each item. While a workload runs, `scratch` is a folder for a copy of them.
 pub(crate) fn send(
     listing: &Listing,
     sources: &[PathBuf],
-    writers: Option<Writers>,
+    scratch: Option<&Path>,
     from: &mut dyn BufRead,
     to: &mut dyn Write,
 ) -> io::Result<()> {
-    send_reporting(listing, sources, writers, &mut |_| (), from, to)
+    send_reporting(listing, sources, scratch, &mut |_| (), from, to)
 }
 
 /// Like [`send`]. `report` gets the number of bytes that the receiver lacks.
 pub(crate) fn send_reporting(
     listing: &Listing,
     sources: &[PathBuf],
-    mut writers: Option<Writers>,
+    scratch: Option<&Path>,
     report: &mut dyn FnMut(u64),
     from: &mut dyn BufRead,
     to: &mut dyn Write,
@@ -43,59 +38,104 @@ pub(crate) fn send_reporting(
     let mut to = BufWriter::with_capacity(CHUNK / 4, to);
     wire::write(&mut to, listing)?;
     to.flush()?;
+
     let wanted: Vec<Wanted> = wire::read(from)?;
-    let lacking = wanted
-        .iter()
-        .filter_map(|one| Some(listing.items.get(one.position)?.size().saturating_sub(one.offset)));
-    report(lacking.sum());
-    let open = |position: usize| {
-        let path = sources.get(position).ok_or(io::ErrorKind::InvalidData)?;
+    if wanted.iter().any(|one| one.position >= sources.len()) {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    let size_of = |one: &Wanted| listing.items[one.position].size();
+    report(wanted.iter().map(|one| size_of(one).saturating_sub(one.offset)).sum());
+
+    let open = |one: &Wanted| {
+        let path = &sources[one.position];
         if_found(File::open(path)).map_err(at(path))
     };
     let mut opened = BTreeMap::new();
-    for Wanted { position, .. } in wanted.iter().rev().take(OPEN_MAX) {
-        opened.insert(*position, open(*position)?);
+    for one in wanted.iter().rev().take(OPEN_MAX) {
+        opened.insert(one.position, open(one)?);
     }
-    for wanted in &wanted {
-        let item = listing.items.get(wanted.position).ok_or(io::ErrorKind::InvalidData)?;
-        let file = opened.remove(&wanted.position).map_or_else(|| open(wanted.position), Ok)?;
-        match file {
-            Some(file) if is_sendable(&file, item, writers.as_mut())? => {
-                send_file(&file, item, wanted, &mut to)?;
+    let mut send_each = |files: &[Wanted], to: &mut dyn Write| {
+        for one in files {
+            match opened.remove(&one.position).map_or_else(|| open(one), Ok)? {
+                Some(file) => send_file(&file, listing, one, to)?,
+                None => wire::write(to, &None::<Header>)?,
             }
-            Some(_) | None => wire::write(&mut to, &None::<Header>)?,
         }
-    }
-    to.flush()
-}
-
-fn is_sendable(file: &File, item: &Item, writers: Option<&mut Writers>) -> io::Result<bool> {
-    let facts = file.metadata()?;
-    if item.version() == Some(Version::of(&facts)) || (item.is_log && facts.len() >= item.size()) {
-        return Ok(true);
-    }
-    Ok(facts.len() <= SMALL && !writers.is_some_and(|writers| writers.have_now(&facts)))
-}
-
-fn send_file(mut file: &File, item: &Item, wanted: &Wanted, to: &mut dyn Write) -> io::Result<()> {
-    let version = Version::of(&file.metadata()?);
-    // A file that shrinks is filled up, and its trailer then withdraws it.
-    let rest_of = |file, length| {
-        BufReader::with_capacity(CHUNK, io::Read::chain(file, io::repeat(0)).take(length))
+        to.flush()
     };
+
+    // The next save may come long before a slow link has carried this one. So the files are read at the
+    // speed of the disk first, into a file without a name.
+    let mut rest = wanted.as_slice();
+    if let Some(dir) = scratch
+        && let Ok(mut spool) = tempfile::tempfile_in(dir)
+    {
+        let copied;
+        (copied, rest) = wanted.split_at(count_with_room(dir, wanted.iter().map(size_of)));
+        send_each(copied, &mut BufWriter::with_capacity(CHUNK, &spool))?;
+        spool.rewind()?;
+        io::copy(&mut BufReader::with_capacity(CHUNK, spool), &mut to)?;
+    }
+    send_each(rest, &mut to)
+}
+
+/// The number of files whose copies fit into `dir`, and leave as much room for the job's next save.
+fn count_with_room(dir: &Path, sizes: impl Iterator<Item = u64>) -> usize {
+    let mut left = Room::at(dir).map_or(0, |room| room.free.saturating_sub(room.reserve) / 2);
+    let fits = |size: &u64| {
+        let fits = *size <= left;
+        left = left.saturating_sub(*size);
+        fits
+    };
+    sizes.take_while(fits).count()
+}
+
+/// Sends the listed version of a file, or a later one that has only grown. Any other is of a newer save
+/// than the files beside it.
+fn send_file(
+    file: &File,
+    listing: &Listing,
+    wanted: &Wanted,
+    to: &mut dyn Write,
+) -> io::Result<()> {
+    let item = &listing.items[wanted.position];
+    let version = Version::of(&file.metadata()?);
+
     let mut offset = wanted.offset.min(version.size);
-    let mut hash = Hasher::new();
-    wire::copy(&mut rest_of(file, offset), &mut io::sink(), offset, &mut hash)?;
+    let mut hash = hash_of_start(file, offset)?;
     if offset > 0 && hash.finalize().to_string() != wanted.hash {
         offset = 0;
-        hash.reset();
-        file.rewind()?;
+        hash = hash_of_start(file, 0)?;
     }
+
+    let was_open =
+        matches!(listing.unsettled.get(&wanted.position), Some(Unsettled::Open | Unsettled::Busy));
+    let has_grown = version.size >= item.size() && (offset > 0 || was_open);
+    if item.version() != Some(version) && !has_grown {
+        return wire::write(to, &None::<Header>);
+    }
+
     wire::write(to, &Some(Header { version, offset }))?;
-    let length = version.size - offset;
-    wire::copy(&mut rest_of(file, length), to, length, &mut hash)?;
+    copy_part(file, version.size - offset, to, &mut hash)?;
+
     let after = Version::of(&file.metadata()?);
-    let is_intact = after == version || (item.is_log && after.size > version.size);
+    let is_intact = after == version
+        || (after.size > version.size
+            && hash_of_start(file, version.size)?.finalize() == hash.finalize());
     let trailer: Trailer = is_intact.then(|| hash.finalize().to_string());
     wire::write(to, &trailer)
+}
+
+/// Leaves the file's position after those bytes.
+fn hash_of_start(mut file: &File, length: u64) -> io::Result<Hasher> {
+    let mut hash = Hasher::new();
+    file.rewind()?;
+    copy_part(file, length, &mut io::sink(), &mut hash)?;
+    Ok(hash)
+}
+
+/// A file that shrinks is filled up, and its trailer then withdraws it.
+fn copy_part(file: &File, length: u64, to: &mut dyn Write, hash: &mut Hasher) -> io::Result<()> {
+    let padded = file.chain(io::repeat(0)).take(length);
+    wire::copy(&mut BufReader::with_capacity(CHUNK, padded), to, length, hash)
 }

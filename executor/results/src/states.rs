@@ -1,5 +1,7 @@
 //! The states of one slot, and the order in which a job tries them.
 
+use std::path::PathBuf;
+
 use reconciler_model::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -57,6 +59,15 @@ impl State {
         Self { items, from: at, until: at, ..Self::default() }
     }
 
+    /// The newest of its large files, or the numbered folder around that.
+    pub(crate) fn name(&self) -> Option<PathBuf> {
+        let data = || self.items.iter().filter(|item| item.is_data());
+        let largest = data().map(Item::size).max()?;
+        let large = data().filter(|item| item.size() >= largest / 2);
+        let newest = large.max_by_key(|item| item.modified())?;
+        Some(newest.checkpoint().map_or_else(|| newest.path().to_owned(), |folder| folder.path))
+    }
+
     fn lacks_a_file_of(&self, other: &Self) -> bool {
         let own = by_path(&self.items);
         other.items.iter().any(|item| !own.contains_key(item.path()))
@@ -90,13 +101,30 @@ impl States {
         self.newest().map_or(&[], |state| &state.items)
     }
 
+    /// The state with the last save, even if the job has failed on it.
+    pub(crate) fn newest_proven(&self) -> Option<&State> {
+        self.whole.iter().rfind(|state| !state.is_unproven)
+    }
+
+    /// True while a job has an earlier state than that, and has not saved since.
+    pub(crate) fn has_gone_back(&self) -> bool {
+        self.is_on_trial && self.newest_proven().is_some_and(|state| state.is_rejected)
+    }
+
+    /// The number of other states, which a job that fails on the newest would try.
+    pub(crate) fn alternatives(&self) -> usize {
+        let proven = self.all().filter(|state| !state.is_unproven).count();
+        (proven + usize::from(self.may_be_first_save())).saturating_sub(1)
+    }
+
+    /// Returns true if `items` have a new save.
     pub(crate) fn add(
         &mut self,
         items: Vec<Item>,
         has_deleted_files: bool,
         at: Timestamp,
         keep: usize,
-    ) {
+    ) -> bool {
         let before = by_path(self.last_whole());
         let has_more_rows = items.iter().any(|new| {
             is_table(new.path())
@@ -111,7 +139,7 @@ impl States {
             last.items = items;
             last.until = at;
             last.was_seen_again |= !is_on_trial;
-            return;
+            return has_more_rows;
         }
         let written = own_bytes(&items, self.last_whole());
         let unproven = self.whole.iter().filter(|state| state.is_unproven).count();
@@ -125,6 +153,7 @@ impl States {
                 self.reach_start = false;
             }
         }
+        !self.is_on_trial && written > 0
     }
 
     /// True if the `written` bytes of `items` are more than the settings that a job writes at its start.

@@ -37,7 +37,7 @@ pub(crate) struct Item {
     /// Its path below the folder. It need not be UTF-8.
     pub(crate) name: OsString,
     pub(crate) kind: Kind,
-    /// True for a file that only grows, so that every beginning of it is valid.
+    /// True for a file that is open for appending, or was seen to grow. Every beginning of it is valid.
     #[serde(default)]
     pub(crate) is_log: bool,
     /// True if the workload had it open. In a whole state, that is a file such as a database.
@@ -61,7 +61,7 @@ pub(crate) enum Unsettled {
     Open,
     /// It is open, and has changed a moment ago.
     Busy,
-    /// It is in a numbered folder that has just changed.
+    /// It is closed, but has changed a moment ago.
     Unfinished,
 }
 
@@ -75,7 +75,7 @@ pub(crate) struct Wanted {
     pub(crate) hash: String,
 }
 
-/// Precedes the bytes of a file. It is `None` if the file is gone or is being written.
+/// Precedes the bytes of a file. It is `None` if the file is gone or was overwritten since the listing.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Header {
     pub(crate) version: Version,

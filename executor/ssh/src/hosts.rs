@@ -157,6 +157,16 @@ impl Hosts {
 }
 
 impl Gpus for Hosts {
+    fn memory(&self, run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
+        let ask = move |host: Host| async move { host.remote.gpu_memory(run).await };
+        Box::pin(async move {
+            let answers = self.each(ask).await.into_iter();
+            answers
+                .filter_map(|(host, memory)| Some((Some(host.name.to_string()), memory.flatten()?)))
+                .collect_tree()
+        })
+    }
+
     fn survey(&self, run: Uuid) -> BoxFuture<'_, GpuSurveys> {
         let ask = move |host: Host| async move {
             match host.gpus {

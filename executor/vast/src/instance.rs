@@ -14,6 +14,7 @@ use reconciler_model::{
 };
 use serde_json::Value;
 
+use super::route::Route;
 use super::wanted::money;
 
 /// The variables of an instance that hold its origin. They are not in the label, which a search
@@ -22,7 +23,7 @@ pub(super) const FENCE_VARIABLE: &str = "LEVELHEAD_LEASE_FENCE";
 pub(super) const REVISION_VARIABLE: &str = "LEVELHEAD_LEASE_REVISION";
 pub(super) const ORDINAL_VARIABLE: &str = "LEVELHEAD_LEASE_ORDINAL";
 /// The entry of a lease that names the physical machine.
-pub(super) const MACHINE: &str = "vast-machine";
+pub(super) const MACHINE: &str = ProviderMetadata::MACHINE;
 
 pub(super) fn label(run: Uuid, slot: &LogicalNodeId, attempt: Uuid) -> String {
     format!("levelhead/{run}/{slot}/{attempt}")
@@ -63,6 +64,8 @@ pub(super) struct Instance {
     pub(super) ends_at: Option<Duration>,
     /// The address of its SSH server.
     pub(super) ssh: Option<(String, u16)>,
+    /// The same through the proxy of Vast.ai.
+    pub(super) proxy: Option<(String, u16)>,
 }
 
 impl Instance {
@@ -102,8 +105,8 @@ impl Instance {
             detail: detail(row),
             disk_price: money(&row["storage_total_cost"]),
             ends_at: row["end_date"].as_f64().and_then(|at| Duration::try_from_secs_f64(at).ok()),
-            ssh: address(&row["public_ipaddr"], &row["ports"]["22/tcp"][0]["HostPort"])
-                .or_else(|| address(&row["ssh_host"], &row["ssh_port"])),
+            ssh: address(&row["public_ipaddr"], &row["ports"]["22/tcp"][0]["HostPort"]),
+            proxy: address(&row["ssh_host"], &row["ssh_port"]),
         })
     }
 
@@ -150,8 +153,10 @@ impl Instance {
     }
 
     /// The address of the SSH server, while the instance runs.
-    pub(super) fn endpoint(&self) -> Option<Endpoint> {
-        let (host, port) = self.ssh.as_ref().filter(|_| self.state == State::Running)?;
+    pub(super) fn endpoint(&self, route: Route) -> Option<Endpoint> {
+        let direct = self.ssh.as_ref().filter(|_| route == Route::Direct);
+        let (host, port) =
+            direct.or(self.proxy.as_ref()).filter(|_| self.state == State::Running)?;
         let ports = Arc::new([("ssh".to_owned(), *port)].into());
         Some(Endpoint { host: host.as_str().into(), ports })
     }
@@ -224,7 +229,10 @@ mod tests {
     fn a_row_needs_only_an_id() {
         assert!(Instance::read(&json!({"id": null, "label": "x"})).is_none());
         let bare = read(json!({"label": null, "ports": null, "extra_env": null, "start_date": -1}));
-        assert_eq!((bare.owner(RUN), bare.endpoint(), bare.rented_at), (None, None, None));
+        assert_eq!(
+            (bare.owner(RUN), bare.endpoint(Route::Direct), bare.rented_at),
+            (None, None, None)
+        );
         assert_eq!((bare.state, bare.fence), (State::Booting, Fence::new(0)));
     }
 
@@ -257,7 +265,7 @@ mod tests {
                 "ssh_host": "proxy.invalid", "ssh_port": 2_200,
             }));
             instance
-                .endpoint()
+                .endpoint(Route::Direct)
                 .map(|endpoint| format!("{}:{}", endpoint.host, endpoint.ports["ssh"]))
         };
         assert_eq!(address("running", "192.0.2.1\n").unwrap(), "192.0.2.1:4022");

@@ -23,6 +23,7 @@ mod plugin;
 mod power;
 mod registries;
 mod rent;
+mod route;
 mod wanted;
 
 pub use factory::VastFactory;

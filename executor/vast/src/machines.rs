@@ -55,6 +55,8 @@ pub(super) struct Notes {
     pub(super) rented: Option<(Instant, Instance)>,
     /// The reason why it failed to boot.
     pub(super) failure: Option<String>,
+    /// The way on which its SSH server has answered.
+    pub(super) route: Option<super::route::Route>,
     pub(super) down_since: Option<Instant>,
     /// True once the account was found to have credit, since the instance last ran.
     pub(super) had_credit: bool,

@@ -117,8 +117,11 @@ impl Market {
         let State { results, taken, quota } = &mut *state;
         taken.retain(|_, at| at.elapsed() < FRESH_FOR);
         quota.take_if(|(until, _)| *until <= Instant::now());
-        let usable =
-            |it: &Candidate| !taken.contains_key(&it.id) && !avoided.contains_key(&it.machine);
+        let usable = |offer: &Candidate| {
+            !taken.contains_key(&offer.id)
+                && !avoided.contains_key(&offer.machine)
+                && !wanted.faulty_machines.contains(&offer.machine)
+        };
         let is_current = results.get(&key).is_some_and(|found| {
             found.at.elapsed() < FRESH_FOR && (found.is_barren || found.left.iter().any(usable))
         });
@@ -158,8 +161,10 @@ fn key(wanted: &Wanted) -> String {
 
 fn no_offer(wanted: &Wanted) -> ApiError {
     let gpu = wanted.query.get("gpu_name").map_or("", |_| "check the name in `vast.gpu`, ");
+    let other =
+        if wanted.faulty_machines.is_empty() { "" } else { " on which the job has not crashed," };
     let text = format!(
-        "Vast.ai has no matching machine for at most {} an hour; {gpu}raise `vast.max_price`, or ask for less",
+        "Vast.ai has no matching machine{other} for at most {} an hour; {gpu}raise `vast.max_price`, or ask for less",
         wanted.max_price
     );
     ApiError::new(Kind::NoOffer, text)

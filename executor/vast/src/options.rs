@@ -64,7 +64,7 @@ impl Options {
             visibility: duration("visibility", 30),
             listing_period: reader.list_interval().unwrap_or(Duration::from_secs(10)),
             registries: Registries::read(&mut reader),
-            ssh: SshOptions::read_rented(&mut reader),
+            ssh: with_python(SshOptions::read_rented(&mut reader)),
         };
         let known =
             [&["api_key", "url", image_locks::OPTION, registries::KEY][..], &DURATIONS, &SSH_KEYS]
@@ -92,6 +92,14 @@ fn url(value: &Value) -> Option<Url> {
     let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     let is_plain = url.username().is_empty() && url.password().is_none() && url.query().is_none();
     (is_plain && (url.scheme() == "https" || (url.scheme() == "http" && is_local))).then_some(url)
+}
+
+/// Lets `pip install` work in any image. Those of Vast.ai have their Python in `/venv/main`, which only an
+/// interactive shell activates, and a distribution's Python refuses packages by default.
+const fn with_python(mut options: SshOptions) -> SshOptions {
+    options.prelude =
+        "test -d /venv/main/bin && PATH=/venv/main/bin:$PATH; export PIP_BREAK_SYSTEM_PACKAGES=1; ";
+    options
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ impl Machines {
         let is_attached = self.login.renew(&self.api, instance.id).await;
         (
             self.lease_of(instance),
-            if is_attached { instance.endpoint() } else { None },
+            if is_attached { self.endpoint_of(instance).await } else { None },
             WorkloadState::Unknown,
         )
     }
@@ -83,7 +83,7 @@ impl Machines {
         self.watch_boot(instance).await?;
         check()?;
         self.login.attach(&self.api, id).await?;
-        Ok(instance.endpoint())
+        Ok(self.endpoint_of(instance).await)
     }
 }
 

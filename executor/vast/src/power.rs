@@ -108,7 +108,7 @@ impl Machines {
             {
                 "its offer has ended, and Vast.ai may delete it after 48 hours"
             } else if self.lacks_credit().await? {
-                "the account has no credit; add some, and run `levelhead up`"
+                "the account has no credit, so Vast.ai is going to delete its disk; add some now, and run `levelhead up`"
             } else {
                 "its GPUs are rented out"
             },

@@ -46,6 +46,8 @@ pub(super) struct Wanted {
     pub(super) bid: Option<Money>,
     /// The body of a search.
     pub(super) query: Value,
+    /// The machines on which this job has crashed.
+    pub(super) faulty_machines: Vec<u64>,
 }
 
 impl Wanted {
@@ -106,7 +108,16 @@ impl Wanted {
         }
         match image.zip(max_price).filter(|_| problems.is_empty()) {
             Some((image, max_price)) => {
-                Ok(Self { image, disk_gb, max_price, is_interruptible, bid, query })
+                let faulty_machines = spec.avoided_machines().flat_map(str::parse).collect();
+                Ok(Self {
+                    image,
+                    disk_gb,
+                    max_price,
+                    is_interruptible,
+                    bid,
+                    query,
+                    faulty_machines,
+                })
             }
             None => Err(problems),
         }
@@ -186,7 +197,7 @@ fn query(spec: &NodeSpec, reader: &mut OptionReader<'_>, disk_gb: u32) -> Value 
         reader.value(key, &expected, &hint, read)
     };
     filter(
-        "reliability2",
+        "reliability",
         "gte",
         number("reliability", 1.0, "0.98").or(Some(RELIABILITY_DEFAULT.into())),
     );
@@ -209,7 +220,9 @@ fn add_floors(query: &mut Value, reader: &mut OptionReader<'_>) {
             .unwrap_or(default)
     };
     query["duration"] = json!({"gte": number("min_days", "a number of days", 1.0) * DAY});
+    // Checkpoints leave by the upload.
     query["inet_down"] = json!({"gte": number("min_bandwidth", "a number of Mbit/s", 100.0)});
+    query["inet_up"] = query["inet_down"].clone();
     let price = json!({"lte": number("max_traffic_price", "a number of dollars per GB", 0.05)});
     (query["inet_down_cost"], query["inet_up_cost"]) = (price.clone(), price);
 }
@@ -218,6 +231,11 @@ fn add_floors(query: &mut Value, reader: &mut OptionReader<'_>) {
 fn add_cuda(query: &mut Value, image: &str) {
     let version = query["cuda_max_good"]["gte"].as_f64().unwrap_or_else(|| cuda::needed_by(image));
     query["cuda_max_good"] = json!({"gte": version});
+
+    // CUDA 13 has no code for GPUs before Turing, although their drivers may report it. A search for a
+    // CUDA version without this floor has been seen to leave out the newest models.
+    query["compute_cap"] = json!({"gte": if version >= 13.0 { 750 } else { 600 }});
+
     // A person who names one model wants that one.
     let models = query.get("gpu_name").and_then(|filter| filter["in"].as_array());
     let models: BTreeSet<_> =
@@ -225,8 +243,6 @@ fn add_cuda(query: &mut Value, image: &str) {
     if models.len() == 1 {
         return;
     }
-    // CUDA 13 has no code for GPUs before Turing, although their drivers may report it.
-    query["compute_cap"] = json!({"gte": if version >= 13.0 { 750 } else { 600 }});
     if let Some(newest) =
         cuda::named_by(image).and_then(|named| cuda::newest_gpu(named.max(version)))
     {
@@ -311,7 +327,7 @@ mod tests {
         let expected = json!({
             "type": "on-demand", "dph_total": {"lte": 0.5}, "verified": {"eq": true},
             "gpu_name": {"in": ["RTX 4090"]}, "num_gpus": {"eq": 2}, "gpu_ram": {"gte": 24_000},
-            "geolocation": {"in": ["DE", "NL"]}, "reliability2": {"gte": 0.98},
+            "geolocation": {"in": ["DE", "NL"]}, "reliability": {"gte": 0.98},
             "cuda_max_good": {"gte": 12.4}, "cpu_ram": {"gte": 16_000},
             "cpu_cores_effective": {"gte": 2.5}, "disk_space": {"gte": 40}, "allocated_storage": 40,
         });

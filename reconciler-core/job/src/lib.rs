@@ -27,12 +27,14 @@ pub use self::{
     history::{history_changes, result_of},
     idle::{IdleWatch, reading_period},
     rules::{JobDecision, concerned, decide, next_due, recalls, release_time},
-    runs::{NoReturn, Start, next_start, no_return, with_runs},
+    runs::{JobFlags, NoReturn, Start, next_start, no_return, repeated_trials, with_runs},
 };
 pub use crate::{
-    desired::settings::job::{Input, JobRun, JobTerms, Outputs, Trial, Values},
+    desired::settings::job::{Input, JobRun, JobTerms, Outputs, Preemptions, Trial, Values},
     fold::JobChange,
-    observed::job::{Fallback, FetchWarning, Fetched, JobFacts, Roster, Setback, Upload},
+    observed::job::{
+        Fallback, FetchWarning, Fetched, JobFacts, Resumed, Roster, Saved, Setback, Upload,
+    },
     reconcile::node::{job::JobWait, trials::keeps_result},
 };
 

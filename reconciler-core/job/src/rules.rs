@@ -5,7 +5,7 @@ use alloc::{boxed::Box, vec::Vec};
 use super::{JobChange, JobRun, JobTerms, handover::Handovers, history, sweep, together};
 use crate::{
     cost::Gate,
-    desired::ClusterShape,
+    desired::{ClusterShape, RestartPolicy, RunNodeGroupSpec, settings::job::Preemptions},
     id::{AttemptId, LogicalNodeId},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage},
     time::Timestamp,
@@ -86,7 +86,25 @@ fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
         Some(trial) if matches!(record.stage, NodeStage::New) => trial.values.clone(),
         Some(_) | None => ours.values.clone(),
     };
+    theirs.preemptions = preemptions(desired, wanted, &theirs);
     (applies && *ours != theirs && !record.is_released()).then_some(theirs)
+}
+
+fn preemptions(desired: &ClusterShape, wanted: &RunNodeGroupSpec, terms: &JobTerms) -> Preemptions {
+    let group = &wanted.group;
+    let sets_attempts = wanted.policy.restart.attempts != RestartPolicy::default().attempts
+        || desired.settings(group).is_some_and(|settings| settings.limit_attempts);
+    let saves = terms.outputs.as_ref().is_some_and(|outputs| outputs.every.is_some());
+    if sets_attempts || !saves {
+        return Preemptions::Counted;
+    }
+
+    let budget = &desired.run_settings().budget;
+    if budget.max_total.is_some() || budget.ttl.contains_key(group) {
+        Preemptions::Unlimited
+    } else {
+        Preemptions::Limited
+    }
 }
 
 /// An attempt that has been prepared or has run stays in the run that its files belong to.

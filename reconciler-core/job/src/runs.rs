@@ -5,10 +5,14 @@
 
 use alloc::collections::BTreeMap;
 
-use super::{JobRun, history::histories, sweep};
+use super::{
+    JobRun,
+    history::{histories, result_of},
+    sweep,
+};
 use crate::{
-    desired::{ClusterShape, RunNodeGroupSpec},
-    id::GroupId,
+    desired::{ClusterShape, RunNodeGroupSpec, settings::job::KeptResults},
+    id::{GroupId, LogicalNodeId},
     observed::ClusterState,
     run_record::JobHistory,
     time::Millis,
@@ -48,12 +52,19 @@ pub enum NoReturn {
     HasNoNodes,
 }
 
-/// `target` with the run of each job, and the slots of its trials. `resumes` is `up --resume`.
+/// The flags of `up` about jobs.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct JobFlags {
+    pub resumes: bool,
+    pub keeps_finished: bool,
+}
+
+/// `target` with the run of each job, and the slots of its trials.
 pub fn with_runs(
     observed: &ClusterState,
     live: &ClusterShape,
     target: &ClusterShape,
-    resumes: bool,
+    JobFlags { resumes, keeps_finished }: JobFlags,
 ) -> ClusterShape {
     let mut shape = target.clone();
     let mut runs = BTreeMap::new();
@@ -66,11 +77,15 @@ pub fn with_runs(
         }
         let current = new.revision;
         let mut before = live.trials(name);
-        let run = match live.group(name).zip(last_run(observed, live, name)) {
+        let last = live.group(name).zip(last_run(observed, live, name));
+        let mut run = match last {
             Some((old, run)) if resumes && (old.revision != current || old.count == 0) => {
-                let changed =
-                    if old.spec.does_same_work(&new.spec) { run.changed } else { Some(current) };
-                JobRun { current, was_resumed: true, changed, ..run }
+                let resumed = JobRun { current, was_resumed: true, ..run };
+                if old.spec.does_same_work(&new.spec) {
+                    resumed
+                } else {
+                    JobRun { changed: Some(current), kept: None, ..resumed }
+                }
             }
             Some((old, run))
                 if (has_matrix || !is_back(old, new)) && old.spec.does_same_work(&new.spec) =>
@@ -90,6 +105,14 @@ pub fn with_runs(
                 JobRun::new(target.generation, current)
             }
         };
+
+        if let Some((old, last)) = last
+            && keeps_finished
+            && (old.revision != current || !run.is_same(&last))
+        {
+            run.kept = results_of(observed, name, &last);
+            before = live.trials(name);
+        }
         if has_matrix {
             shape = sweep::arranged(&shape, live, name, before);
         }
@@ -98,6 +121,33 @@ pub fn with_runs(
     let mut origin = shape.origin().clone();
     origin.job_runs = runs;
     shape.with_origin(origin)
+}
+
+/// The results that count for `run`. They are copied into its own history only as its slots complete.
+fn results_of(observed: &ClusterState, name: &GroupId, run: &JobRun) -> Option<KeptResults> {
+    let own = KeptResults { born: run.born, work: run.work(), missed_rounds: run.missed_rounds };
+    let mut history = histories(observed, name).iter().filter(|known| known.run.is_same(run));
+    let has_own =
+        history.any(|known| known.finished.values().any(|result| result.work == own.work));
+    if has_own { Some(own) } else { run.kept.or(Some(own)) }
+}
+
+/// The number of completed trials that `target` runs again, although `up --keep-finished` would not.
+pub fn repeated_trials(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    target: &ClusterShape,
+    name: &GroupId,
+) -> usize {
+    let flags = JobFlags { resumes: false, keeps_finished: true };
+    let keeping = with_runs(observed, live, target, flags);
+    let finished = |shape: &ClusterShape| {
+        let count = shape.group(name).map_or(0, |group| group.count);
+        let slots = (0..count).map(|index| LogicalNodeId::new(name.clone(), index));
+        let declared = slots.filter(|slot| shape.trial(slot).is_none_or(|trial| !trial.is_dropped));
+        declared.filter(|slot| result_of(slot, observed, shape).is_some()).count()
+    };
+    finished(&keeping).saturating_sub(finished(target))
 }
 
 /// The run before `current`, if `current` may be a mistaken fresh start: it has nodes, and has worked for

@@ -75,7 +75,7 @@ pub(super) fn decide(
     }
     let is_rented = observed.prices().providers.contains_key(&wanted.spec.provider);
     if (is_rented || !desired.trials(name).is_empty()) && desired.schedule(name).is_none() {
-        decisions.extend(holds(group, wanted));
+        decisions.extend(holds(group, desired, wanted));
     }
     decisions
 }
@@ -123,15 +123,36 @@ fn shared_failure(trials: &[&NodeRecord]) -> Option<SharedFailure> {
     None
 }
 
+fn is_held_for_failures(trial: &NodeRecord) -> bool {
+    let held_with_sweep = trial.job().and_then(|job| job.held_with_sweep);
+    trial.crash_loop().is_some()
+        || trial.hold.as_ref().is_some_and(|hold| held_with_sweep == Some(hold.since))
+}
+
 /// Holds the trials that have no lease. One that a person has released is held only for newer failures.
-fn holds(group: &GroupState, wanted: &RunNodeGroupSpec) -> Vec<JobDecision> {
+fn holds(
+    group: &GroupState,
+    desired: &ClusterShape,
+    wanted: &RunNodeGroupSpec,
+) -> Vec<JobDecision> {
     let mut trials: Vec<&NodeRecord> = group.records().map(AsRef::as_ref).collect();
     trials.retain(|trial| {
         trial.revision == wanted.revision && trial.round == wanted.power.round(trial.slot.index)
     });
     let has_success = trials.iter().any(|trial| trial.is_completed());
+
+    // The user has replaced the values that failed, so those say nothing about the others.
+    let (dropped, trials): (Vec<_>, Vec<_>) = trials
+        .into_iter()
+        .partition(|trial| desired.trial(&trial.slot).is_some_and(|own| own.is_dropped));
     let failure = if has_success { None } else { shared_failure(&trials) };
+    let was_corrected = failure.is_none()
+        && dropped.iter().any(|trial| trial.job().is_some_and(|job| job.crash.is_some()));
+
     let mut decisions = Vec::new();
+    for trial in dropped.into_iter().filter(|trial| is_held_for_failures(trial)) {
+        decisions.push(JobDecision::new(trial, JobChange::Drop));
+    }
     for trial in
         trials.into_iter().filter(|trial| matches!(trial.stage, NodeStage::New) && trial.is_live())
     {
@@ -145,7 +166,7 @@ fn holds(group: &GroupState, wanted: &RunNodeGroupSpec) -> Vec<JobDecision> {
                     JobChange::HoldWithSweep(Some(failure.text.clone())),
                 ));
             }
-            (Some(hold), _) if has_success && held_at == Some(hold.since) => {
+            (Some(hold), _) if (has_success || was_corrected) && held_at == Some(hold.since) => {
                 decisions.push(JobDecision::new(trial, JobChange::HoldWithSweep(None)));
             }
             _ => {}

@@ -21,6 +21,8 @@ use crate::{
 
 /// The most devices that are derived from a `capacity`.
 const DEVICES_MAX: u32 = 1_024;
+/// A desktop or an idle driver uses less.
+const BUSY_MIB: u64 = 1_024;
 /// The number of other nodes that a wait names.
 const NAMED: usize = 4;
 
@@ -164,12 +166,41 @@ impl Holders {
             let amounts = format!("{needed} needed, {} of {total} free", free.len());
             return Err(format!("GPUs on {at} ({amounts}{})", used_by(held)).into());
         }
-        free.sort_by_key(users);
+
+        // Programs outside the run show only in the memory that they use.
+        let memory = observed.gpus().get(&at.provider).and_then(|known| known.memory.as_ref());
+        if memory.is_none() && !observed.is_dry_run() {
+            return Err(format!("the GPUs of {at}: they are being measured").into());
+        }
+        free.sort_by_key(|device| (users(device), used_mib(observed, &at, *device)));
         free.truncate(needed as usize);
         free.sort_unstable();
         held.extend(free.iter().map(|device| (*device, slot.clone())));
         Ok(free)
     }
+}
+
+fn used_mib(observed: &ClusterState, at: &Location, device: u32) -> u64 {
+    let memory = observed.gpus().get(&at.provider).and_then(|known| known.memory.as_ref());
+    memory.and_then(|sites| sites.get(&at.site)?.get(&device)).copied().unwrap_or(0)
+}
+
+/// A warning for each device in `spec` that a program outside the run is using.
+pub fn busy_gpus(observed: &ClusterState, slot: &LogicalNodeId, spec: &NodeSpec) -> Vec<String> {
+    let Some(at) = spec.location() else { return Vec::new() };
+    let held = Holders::of(observed).0.remove(&Machine::of(observed, spec)).unwrap_or_default();
+
+    let mut warnings = Vec::new();
+    for device in spec.assigned_gpus() {
+        let mib = used_mib(observed, &at, device);
+        let is_shared = held.iter().any(|(used, user)| *used == device && user != slot);
+        if mib >= BUSY_MIB && !is_shared {
+            warnings.push(format!(
+                "no GPU is free, so {slot} gets GPU {device}, on which another program uses {mib} MiB"
+            ));
+        }
+    }
+    warnings
 }
 
 fn held_by(attempt: &NodeRecord) -> Vec<u32> {

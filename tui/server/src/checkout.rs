@@ -99,9 +99,23 @@ impl Checkout {
 }
 
 const fn flags_of(flags: driver_server::ResetFlags) -> ResetFlags {
-    let driver_server::ResetFlags { reset, reset_inputs, resume, renew_certificates, force } =
-        flags;
-    ResetFlags { is_development: false, reset, reset_inputs, resume, renew_certificates, force }
+    let driver_server::ResetFlags {
+        reset,
+        reset_inputs,
+        resume,
+        keep_finished,
+        renew_certificates,
+        force,
+    } = flags;
+    ResetFlags {
+        is_development: false,
+        reset,
+        reset_inputs,
+        resume,
+        keep_finished,
+        renew_certificates,
+        force,
+    }
 }
 
 const fn purpose_of(purpose: front_end::Purpose) -> Purpose {

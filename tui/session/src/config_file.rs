@@ -297,6 +297,7 @@ impl ConfigFile {
             origin.options.merge &= !flags.reset;
             origin.options.reset_inputs = flags.reset_inputs;
             origin.options.resumes = flags.resume;
+            origin.options.keeps_finished = flags.keep_finished;
             origin.options.renews_certificates = flags.renew_certificates;
             origin.options.release.is_forced = flags.force;
         }
@@ -313,6 +314,7 @@ impl ConfigFile {
             (flags.reset, " --reset"),
             (flags.reset_inputs, " --reset-inputs"),
             (flags.resume, " --resume"),
+            (flags.keep_finished, " --keep-finished"),
             (flags.renew_certificates, " --renew-certificates"),
             (flags.force, " --force"),
         ];

@@ -93,7 +93,10 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         JobChange::PassOn(heir) => format!("the job is done; its machine goes to {heir}"),
         JobChange::Succeed(_) => "keeping its machine for the next run".to_owned(),
         JobChange::Recall(_) => "has completed before, so it does not run again".to_owned(),
-        JobChange::Prepared(fallback) => (*fallback)?.to_string(),
+        JobChange::Prepared(resumed) => match resumed.fallback {
+            Some(fallback) => fallback.to_string(),
+            None => format!("resumes from {}", resumed.save.as_ref()?),
+        },
         JobChange::Uploading(upload) => upload.to_string(),
         JobChange::Fetched { warning: Some(job::FetchWarning::HeldBack(file)), .. } => {
             format!(
@@ -119,6 +122,7 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         | JobChange::Inherit(_)
         | JobChange::Claimed
         | JobChange::HoldWithSweep(_)
+        | JobChange::Drop
         | JobChange::LackTurn(_)
         | JobChange::Opened
         | JobChange::Checked(_)

@@ -67,6 +67,10 @@ impl Snapshot {
                 .lease()
                 .and_then(|lease| Some(lease.handle.get(ProviderMetadata::GPU)?.to_owned())),
             fallback: facts.and_then(|job| job.fallback),
+            resumed_from: facts.and_then(|job| Some(job.resumed_from.as_ref()?.to_string())),
+            newest_save: facts
+                .filter(|_| record.resumes() && !record.is_completed())
+                .and_then(|job| Some(job.newest_save.as_ref()?.to_string())),
             upload: facts.and_then(|job| job.upload),
             stops_at: job::idle_until(record, &self.shape),
             has_commands: record.has_commands(),

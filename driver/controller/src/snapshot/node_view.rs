@@ -150,7 +150,7 @@ fn node(
         since: record.since,
         running_since: record.running_since(),
         pending: record.pending.as_ref().map(|pending| pending.command),
-        failures: record.backoff.failures,
+        failures: record.counted_failures(),
         due: reason
             .filter(|reason| {
                 !reason.rung.is_open_ended()

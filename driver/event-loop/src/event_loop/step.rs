@@ -220,7 +220,7 @@ impl EventLoop {
             self.handle_request(request);
         }
 
-        self.gpus.poll(&self.cx);
+        self.gpus.poll(&mut self.cx);
         if self.autoscaler.poll(&mut self.cx) {
             self.publisher.mark_stale();
         }

@@ -14,7 +14,8 @@ use executor_util::task::SpawnBoxed as _;
 use futures_util::future::join_all;
 use reconciler_core::{
     id::{ProviderName, Uuid},
-    observed::{GpuSurvey, GpuSurveys},
+    observed::{GpuMemory, GpuSurvey, GpuSurveys, NodeRecord, NodeStage},
+    placement::busy_gpus,
     tree::CollectTree as _,
 };
 use tokio::{task::JoinSet, time::Instant};
@@ -25,7 +26,7 @@ use crate::context::Context;
 const RETRY_PAUSE: Duration = Duration::from_secs(15);
 
 type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;
-type Found = Vec<(ProviderName, GpuSurveys)>;
+type Found = Vec<(ProviderName, GpuSurveys, GpuMemory)>;
 
 /// The surveys of a driver. Dropping it cancels them.
 pub(crate) struct Surveyor {
@@ -33,12 +34,22 @@ pub(crate) struct Surveyor {
     /// The number of surveys whose result has not arrived.
     running: usize,
     retry_at: Instant,
+    /// The attempts that waited for a GPU at the last step.
+    waiting: BTreeSet<Uuid>,
+    /// The attempts that had one then.
+    holding: BTreeSet<Uuid>,
 }
 
 impl Surveyor {
     pub(crate) fn new(options: &Options, cx: &mut Context) -> Self {
         expect(&mut cx.controller, options, &cx.dispatcher.access().providers());
-        Self { tasks: JoinSet::new(), running: 0, retry_at: Instant::now() }
+        Self {
+            tasks: JoinSet::new(),
+            running: 0,
+            retry_at: Instant::now(),
+            waiting: BTreeSet::new(),
+            holding: BTreeSet::new(),
+        }
     }
 
     pub(crate) const fn is_running(&self) -> bool {
@@ -46,7 +57,15 @@ impl Surveyor {
     }
 
     /// Starts the surveys that the live shape lacks.
-    pub(crate) fn poll(&mut self, cx: &Context) {
+    pub(crate) fn poll(&mut self, cx: &mut Context) {
+        if self.follow_attempts(cx) {
+            let names = needed(&cx.controller, &Edit::None, |_| true);
+            for name in &names {
+                cx.controller.cluster.fold_gpu_memory(name, None);
+            }
+            return self.start(cx, names, None);
+        }
+
         let is_due = |survey: &GpuSurvey| {
             matches!(survey, GpuSurvey::Failed(_)) && self.retry_at <= Instant::now()
         };
@@ -56,6 +75,50 @@ impl Surveyor {
         if !names.is_empty() && !self.is_running() {
             self.start(cx, names, None);
         }
+    }
+
+    /// Warns of attempts that have got a busy GPU. Returns true if the next assignment needs a new reading,
+    /// because an attempt has begun to wait, or one has given its memory back.
+    fn follow_attempts(&mut self, cx: &mut Context) -> bool {
+        let cluster = cx.controller.cluster();
+        let groups = cx.controller.shape().groups().filter(|group| group.spec.shape.gpus.is_some());
+        let records = groups
+            .filter_map(|group| cluster.group(&group.group))
+            .flat_map(|group| group.records());
+        let mut attempts: Vec<&NodeRecord> = records.flat_map(|record| record.attempts()).collect();
+        attempts.retain(|node| {
+            !node.is_destroyed()
+                && !node.is_completed()
+                && cluster.gpu_surveys(&node.spec.provider).is_some()
+        });
+
+        let mut waiting = BTreeSet::new();
+        let mut holding = BTreeSet::new();
+        let mut warnings = Vec::new();
+        for node in attempts {
+            let attempt = node.attempt.uuid;
+            if !node.spec.assigned_gpus().is_empty() {
+                holding.insert(attempt);
+                if self.waiting.contains(&attempt) {
+                    warnings.extend(busy_gpus(cluster, &node.slot, &node.spec));
+                }
+            } else if matches!(node.stage, NodeStage::New) {
+                waiting.insert(attempt);
+            }
+        }
+
+        for warning in warnings {
+            tracing::warn!("{warning}");
+            let commit =
+                cx.controller.record_event("warning", &format!("warning: {warning}"), cx.now());
+            cx.submit(commit);
+        }
+
+        let is_stale = !waiting.is_subset(&self.waiting) || !self.holding.is_subset(&holding);
+        let needs_reading = is_stale && !waiting.is_empty();
+        self.waiting = waiting;
+        self.holding = holding;
+        needs_reading
     }
 
     /// Returns `request`, unless its plan needs a survey first. It then comes back with the result.
@@ -129,13 +192,14 @@ fn needed(
 async fn survey(providers: &Providers, names: BTreeSet<ProviderName>, run: Uuid) -> Found {
     let ask = |name: ProviderName| async move {
         let gpus = providers.get(&name)?.abilities().gpus?;
-        Some((name, gpus.survey(run).await))
+        Some((name, gpus.survey(run).await, gpus.memory(run).await))
     };
     join_all(names.into_iter().map(ask)).await.into_iter().flatten().collect()
 }
 
 fn fold(controller: &mut Controller, found: Found) {
-    for (name, surveys) in found {
+    for (name, surveys, memory) in found {
+        controller.cluster.fold_gpu_memory(&name, Some(memory));
         controller.cluster.fold_gpus(&name, surveys);
     }
 }

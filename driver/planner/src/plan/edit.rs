@@ -83,7 +83,7 @@ impl StateRef<'_> {
         };
         let target = self.restored(edit, target)?;
         let target = self.with_callers_restarted(target);
-        let target = job::with_runs(self.cluster, live, &target, resumes(edit));
+        let target = job::with_runs(self.cluster, live, &target, job_flags(edit));
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         target
@@ -393,6 +393,12 @@ fn still_needed(error: &ShapeError) -> Refusal {
 
 pub(super) fn invalid(error: &ShapeError) -> Refusal {
     refuse(RefusalKind::Invalid, error.to_string())
+}
+
+fn job_flags(edit: &Edit) -> job::JobFlags {
+    let keeps_finished =
+        matches!(edit, Edit::File { shape, .. } if shape.origin().options.keeps_finished);
+    job::JobFlags { resumes: resumes(edit), keeps_finished }
 }
 
 /// True for `up --resume`.

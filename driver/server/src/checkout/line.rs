@@ -75,6 +75,7 @@ pub struct ResetFlags {
     pub reset: bool,
     pub reset_inputs: bool,
     pub resume: bool,
+    pub keep_finished: bool,
     pub renew_certificates: bool,
     pub force: bool,
 }

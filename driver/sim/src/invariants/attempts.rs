@@ -3,6 +3,7 @@
 use reconciler_core::{
     desired::GroupKind,
     effect::ExitStatus,
+    job::Preemptions,
     observed::{DeleteReason, NodeRecord, NodeStage},
 };
 
@@ -13,6 +14,7 @@ use super::{
 use crate::{scenario::event::Event, simulation::Simulation, world::config::CRON};
 
 /// Within one run of a job, each workload that fails or is lost is counted, and stays counted.
+/// Only a preemption may be forgiven.
 pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let Some((before, after)) = before.zip(after) else { return Ok(()) };
@@ -25,16 +27,28 @@ pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResu
             return Ok(());
         }
         sim.coverage.count_if(has_ended);
-        let least = before.failed_attempts().unwrap_or(0) + u32::from(has_ended);
+        let least = before.failed_attempts().unwrap_or(0) + forgiven(before) + u32::from(has_ended);
         let counted = after.failed_attempts().unwrap_or(0);
-        unless(counted < least, || {
+        unless(counted + forgiven(after) < least, || {
             format!("{slot} has failed {least} times, but counts {counted}")
+        })?;
+        let may_forgive =
+            before.job().is_some_and(|job| job.terms.preemptions != Preemptions::Counted)
+                || after.job().is_some_and(|job| job.terms.preemptions != Preemptions::Counted)
+                || before.job().is_some_and(|job| job.interruptions.unsaved > 0);
+        unless(forgiven(after) > forgiven(before) && !may_forgive, || {
+            format!("{slot} was forgiven a preemption, although its file counts them")
         })?;
         let limit = after.policy.restart.attempts;
         unless(has_ended && counted >= limit && after.hold.is_none(), || {
             format!("{slot} has used up its {limit} attempts, and is not held")
         })
     })
+}
+
+/// The preemptions that a save has made up for.
+fn forgiven(record: &NodeRecord) -> u32 {
+    record.job().map_or(0, |job| job.interruptions.preemptions - job.interruptions.unsaved)
 }
 
 /// False if the job has completed, or if a change, a release or its schedule may have started it again.

@@ -127,7 +127,9 @@ fn finish(
     let lease =
         lease.filter(|lease| !breaks && !lease.is_stopped && !sim.resources.is_down(lease.host()));
     let lease = lease.ok_or(TransferError::BrokeOff)?;
-    let Chore::Fetch(before) = transfer.chore else { return Ok(JobChange::Prepared(None)) };
+    let Chore::Fetch(before) = transfer.chore else {
+        return Ok(JobChange::Prepared(reconciler_core::job::Resumed::default()));
+    };
     // The driver may have been told that a running workload has ended.
     let is_misled = before.is_some() && sim.history.causes.contains(&lease.attempt);
     if (!lease.runs() || is_misled)
@@ -135,5 +137,9 @@ fn finish(
     {
         sim.truth.training.unfetched.remove(&lease.attempt);
     }
-    Ok(JobChange::Fetched { files: 1, bytes: 1, before, warning: None })
+
+    // Every other attempt makes progress.
+    let is_new = transfer.node.request.attempt.ordinal.get().is_multiple_of(2);
+    let saved = reconciler_core::job::Saved { name: None, is_new };
+    Ok(JobChange::Fetched { files: 1, bytes: 1, before, warning: None, saved })
 }

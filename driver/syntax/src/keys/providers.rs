@@ -342,7 +342,7 @@ tables! {
         max_price("0.1.1", Plain, Restored, ALL): TEXT_OR_NUMBER,
         /// The most that a gigabyte of traffic may cost, in dollars. Default: 0.05.
         max_traffic_price("0.1.2", Plain, Restored, ALL): Number,
-        /// The least download speed, in Mbit/s. Default: 100.
+        /// The least download and upload speed, in Mbit/s. Default: 100.
         min_bandwidth("0.1.2", Plain, Restored, ALL): Number,
         /// The least number of days until the offer ends. Default: 1.
         min_days("0.1.2", Plain, Restored, ALL): Number,

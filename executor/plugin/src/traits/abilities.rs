@@ -205,6 +205,12 @@ pub trait Usage: Send + Sync {
 pub trait Gpus: Send + Sync {
     /// Returns a survey for every machine, under its own timeout.
     fn survey(&self, run: Uuid) -> BoxFuture<'_, GpuSurveys>;
+
+    /// The memory in use on each machine that can tell.
+    #[doc(hidden)]
+    fn memory(&self, _run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
+        Box::pin(std::future::ready(std::collections::BTreeMap::new()))
+    }
 }
 
 /// Reports problems that do not end a node, such as a failing health check of its container.

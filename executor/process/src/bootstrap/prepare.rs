@@ -46,7 +46,7 @@ use crate::{
 };
 
 /// The variables that a node inherits from the driver.
-const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
+const INHERITED: [&str; 6] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR", "PIP_BREAK_SYSTEM_PACKAGES"];
 /// The variables that not even `inherit_env` passes on.
 const OF_SHELL: [&str; 9] =
     ["_", "COLUMNS", "LINES", "OLDPWD", "PAGER", "PORT", "PWD", "SHLVL", "TERM"];

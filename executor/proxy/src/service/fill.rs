@@ -7,9 +7,12 @@ use executor_kit::probe::is_loopback;
 use executor_plugin::BoxFuture;
 use executor_util::{mutex::locked, placeholder::Address, task};
 use reconciler_model::{
+    desired::GroupKind,
     desired::{BootSpec, ClusterShape},
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
     id::Fence,
+    id::PlanHash,
+    observed::NodeRecord,
     observed::{ClusterState, Endpoint},
     tree::CollectTree as _,
 };
@@ -51,13 +54,37 @@ pub fn has_addresses(action: &Action) -> bool {
     })
 }
 
-/// Adds the variables about the release, unless the node has its own. They are in no revision.
+/// Adds the variables about the release and the job, unless the node has its own. They are in no revision.
 fn name_release(view: &View, request: &mut NodeRequest) {
-    let variables = view.desired.release_variables(&request.slot.group, request.revision);
+    let mut variables = view.desired.release_variables(&request.slot.group, request.revision);
+    let record =
+        view.observed.record(&request.slot).and_then(|record| record.of_attempt(request.attempt));
+    if let Some(record) = record.filter(|record| record.policy.kind == GroupKind::Job) {
+        variables.push(("LEVELHEAD_JOB_ID", job_id(view, record)));
+        variables.push(("PYTHONUNBUFFERED", "1".to_owned()));
+
+        let faulty = record.job().map_or(&[][..], |job| &job.interruptions.faulty_machines);
+        if !faulty.is_empty() {
+            Arc::make_mut(&mut request.spec).avoid_machines(faulty);
+        }
+    }
+
     let env = &mut Arc::make_mut(&mut request.spec).boot.env;
     for (name, value) in variables {
         env.entry(name.to_owned()).or_insert(value);
     }
+}
+
+/// Is the same for all attempts and ranks of one execution of a job, and differs for each trial.
+fn job_id(view: &View, record: &NodeRecord) -> String {
+    let (group, index) = (&record.slot.group, record.slot.index);
+    let trial = if record.spec.is_together() { 0 } else { index };
+    let declared = view.desired.origin().job_runs.get(group).copied();
+    let execution = match record.job().and_then(|job| job.run).or(declared) {
+        Some(run) => format!("{} {} {}", run.born, run.first, run.repetition(record.round)),
+        None => format!("{} {}", record.revision, record.round),
+    };
+    PlanHash::of(format!("{} {group} {trial} {execution}", view.desired.uuid).as_bytes()).short()
 }
 
 /// Fills `{matrix:NAME}`. An attempt keeps its values, also if a new run has given its slot to another trial.

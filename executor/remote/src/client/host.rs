@@ -159,6 +159,15 @@ impl RemoteProvider {
         survey.await.unwrap_or_else(GpuSurvey::Failed)
     }
 
+    /// The MiB in use on each GPU. `None` if the host does not answer, which its survey reports.
+    pub async fn gpu_memory(&self, run: Uuid) -> Option<std::collections::BTreeMap<u32, u64>> {
+        if self.unreachable().is_some() {
+            return None;
+        }
+        let session = self.0.connector.session(run).await.ok()?;
+        session.call(Call::Query(Query::GpuMemory), Supplies::default()).await.ok()
+    }
+
     /// The reason why the host cannot be used at present, if that is known.
     pub fn unreachable(&self) -> Option<Redacted> {
         match self.0.connector.current()? {

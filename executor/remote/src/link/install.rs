@@ -126,7 +126,9 @@ impl Link {
     /// Starts the binary with `verb`. If the host has it, the survey and the program share one
     /// session, which saves an `ssh` process and a login shell.
     pub(crate) async fn start_binary(&self, verb: &str) -> Result<Child, LinkError> {
-        let script = format!("({SURVEY}) && echo {PROMPT} && read -r p && exec \"$p\" \"$2\"");
+        let prelude = self.0.options.prelude;
+        let script =
+            format!("{prelude}({SURVEY}) && echo {PROMPT} && read -r p && exec \"$p\" \"$2\"");
         let mut child = self.spawn(&["sh", "-c", &script, "sh", self.remote_dir(), verb]).await?;
         if let Some(survey) = read_to_prompt(&mut child).await.and_then(|it| self.read_survey(&it))
         {
@@ -140,7 +142,9 @@ impl Link {
         }
         drop(child.stdin.take());
         self.outcome(child.wait_with_output().await)?;
-        self.spawn(&[&self.ensure_binary().await?, verb]).await
+
+        let script = format!("{prelude}exec \"$@\"");
+        self.spawn(&["sh", "-c", &script, "sh", &self.ensure_binary().await?, verb]).await
     }
 
     /// The architecture that the host has reported to this link.

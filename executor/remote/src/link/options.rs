@@ -37,6 +37,8 @@ pub struct SshOptions {
     pub(crate) restarts_in_place: u64,
     /// The shell command with which a rented machine ends itself.
     pub(crate) shutdown_command: Option<String>,
+    /// Shell commands that set up the environment which nodes inherit. Each ends with a semicolon.
+    pub prelude: &'static str,
 }
 
 impl SshOptions {
@@ -82,6 +84,7 @@ impl SshOptions {
             value.as_str().filter(|it| ["tunnel", "direct"].contains(it)).map(|it| it == "direct")
         });
         Self {
+            prelude: "",
             config,
             identity_file,
             known_hosts,

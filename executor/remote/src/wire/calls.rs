@@ -221,6 +221,7 @@ pub enum Query {
     LastLines(LeaseFacts),
     Usage(Vec<NodeRef>),
     Gpus,
+    GpuMemory,
     Warnings,
     Written(Vec<Replaced>),
     Listeners(LeaseFacts, ProviderMetadata),

@@ -33,6 +33,38 @@ fn failing_job_gets_each_earlier_state_and_new_code_the_newest() {
     assert_eq!(steps, "543545");
 }
 
+#[test]
+fn results_stay_as_they_are_until_a_job_that_has_gone_back_saves_again() {
+    let ends = Ends::new();
+    let save = |step: usize| {
+        drop(fs::remove_file(ends.path(&format!("a-0/out/model_{}", step - 1))));
+        ends.write(&format!("a-0/out/model_{step}"), &"w".repeat(100_000));
+        ends.write("a-0/out/study", &format!("up to {step}."));
+    };
+    for step in 11..=13 {
+        save(step);
+        assert!(ends.fetch(MIRROR).is_new_save);
+    }
+    ends.fetch(INTERRUPTED);
+
+    for given in [13, 12, 11] {
+        let files = ends.restore_as(("a-0", &run("one")), &[], "a-0");
+        assert_eq!(files, format!("model_{given} study"));
+        if given > 11 {
+            ends.write("a-0/out/study", "opened");
+        }
+        let received =
+            ends.fetch(FetchOptions { mirror: true, ..if given > 11 { FAILED } else { RUNNING } });
+        assert_eq!(received.save.unwrap().to_str(), Some("model_13"));
+        assert!(!received.is_new_save);
+        assert_eq!(ends.list("to/a-0"), "model_13 study");
+    }
+
+    save(12);
+    assert!(ends.fetch(MIRROR).is_new_save);
+    assert_eq!(ends.read("to/a-0/study"), "up to 12.");
+}
+
 const INDEX: &str = "to/.levelhead/a-0/files.json";
 
 fn with_two_states() -> Ends {
@@ -114,7 +146,10 @@ fn open_database_comes_home_with_its_commits_only() {
 #[test]
 fn numbered_folders_of_runs_come_home_with_their_open_files() {
     let ends = Ends::new();
-    ends.save("a-0", "0/a 0/b 0/model 0/train.log 1/model");
+    ends.save("a-0", "0/a 0/b 0/train.log");
+    for model in ["0/model", "1/model"] {
+        ends.write(&format!("a-0/out/{model}"), &"w".repeat(10_000));
+    }
     let mut open = ["train.log", "samples"]
         .map(|name| File::create(ends.path("a-0/out/1").join(name)).unwrap());
     for file in &mut open {
@@ -211,7 +246,7 @@ fn deleted_file_stays_in_the_state_for_a_time_and_holds_back_no_other() {
 }
 
 #[test]
-fn crashes_take_back_no_rows_no_work_with_a_cursor_and_no_lock() {
+fn crashes_take_back_no_rows_and_no_lock() {
     let restart = |ends: &Ends| {
         ends.fetch(FAILED);
         ends.restore_as(("a-0", &run("one")), &[], "a-0")
@@ -224,16 +259,6 @@ fn crashes_take_back_no_rows_no_work_with_a_cursor_and_no_lock() {
         ends.write("a-0/out/rows.csv", &"1\n".repeat(rows));
         assert_eq!(restart(&ends), "config rows.csv");
         assert_eq!(ends.read("a-0/out/rows.csv").lines().count(), rows);
-    }
-
-    let ends = Ends::new();
-    ends.save("a-0", "part-1");
-    File::open(ends.path("a-0/out/part-1")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
-    ends.fetch(RUNNING);
-    ends.save("a-0", "part-2");
-    ends.write("a-0/cursor", "2");
-    for _ in 0..4 {
-        assert_eq!(restart(&ends), "part-1 part-2");
     }
 }
 
@@ -294,8 +319,10 @@ fn part_of_a_save_does_not_push_out_the_save_beside_it() {
             ends.fetch(RUNNING);
         }
         fs::remove_dir_all(ends.path("a-0")).unwrap();
-        ends.restore_as(("a-0", &run("one")), &[], "a-0");
-        ends.fetch(FAILED);
+        for _ in 0..written {
+            ends.restore_as(("a-0", &run("one")), &[], "a-0");
+            ends.fetch(FAILED);
+        }
         assert_eq!(
             ends.restore_as(("a-0", &run("one")), &[], "a-0"),
             "run_300_metrics.csv run_300_model run_300_optimizer"

@@ -173,17 +173,15 @@ fn save_in_place_replaces_no_file_of_the_last_whole_one() {
 #[test]
 fn replacement_gets_no_half_checkpoint_and_nothing_that_was_deleted() {
     let ends = Ends::new();
-    fs::create_dir_all(ends.path("a-0/out/checkpoint-9")).unwrap();
-    assert_eq!((ends.fetch(RUNNING).files, ends.replacement().as_str()), (0, ""));
     ends.save("a-0", "checkpoint-9/config checkpoint-9/weights checkpoint-10/config");
     let first = "checkpoint-9/config checkpoint-9/weights";
-    assert_eq!((ends.fetch(RUNNING).files, ends.replacement().as_str()), (2, first));
     let open = File::create(ends.path("a-0/out/checkpoint-10/weights")).unwrap();
     assert_eq!((ends.fetch(RUNNING).files, ends.replacement().as_str()), (2, first));
+    ends.save("a-0", "checkpoint-10/weights");
     drop(open);
 
     fs::remove_dir_all(ends.path("a-0/out/checkpoint-9")).unwrap();
-    ends.save("a-0", "checkpoint-11/config");
+    ends.write("a-0/out/checkpoint-11/config", "");
     assert_eq!(ends.fetch(INTERRUPTED).files, 3, "the last fetch takes every file");
     assert_eq!(ends.replacement(), "checkpoint-10/config checkpoint-10/weights");
     assert_eq!(ends.read("to/a-0/checkpoint-9/config"), "a-0");
@@ -193,12 +191,13 @@ fn replacement_gets_no_half_checkpoint_and_nothing_that_was_deleted() {
 fn checkpoint_that_keeps_changing_is_left_out() {
     let ends = Ends::new();
     ends.save("a-0", "step-1/a");
+    ends.fetch(RUNNING);
     let is_done = std::sync::atomic::AtomicBool::new(false);
     thread::scope(|scope| {
         ends.save("a-0", "step-2/a");
         scope.spawn(|| {
             while !is_done.load(std::sync::atomic::Ordering::Relaxed) {
-                ends.save("a-0", "step-2/b");
+                ends.save("a-0", "step-2/a");
             }
         });
         let fetched = connect(
@@ -276,7 +275,7 @@ fn own_machine_keeps_its_files_only_if_they_are_newer_than_the_state() {
     restore();
     ends.save("a-0", "step-1/a step-1/b");
     ends.fetch(RUNNING);
-    ends.save("a-0", "step-2/a");
+    ends.write("a-0/out/step-2/a", "");
     assert_eq!(restore(), "step-1/a step-1/b step-2/a");
     ends.fetch(INTERRUPTED);
     assert_eq!(restore(), "step-1/a step-1/b");

@@ -83,6 +83,9 @@ impl ProviderMetadata {
     /// The number and the model of a rented machine's GPUs, such as `2x RTX 4090`.
     #[doc(hidden)]
     pub const GPU: &str = "machine-gpu";
+    /// The id of a rented machine at its provider. It has this name since Vast.ai was the first to give one.
+    #[doc(hidden)]
+    pub const MACHINE: &str = "vast-machine";
     /// Marks the lease of a machine that can pass from one attempt to another.
     #[doc(hidden)]
     pub const REUSABLE: &str = "machine-reusable";

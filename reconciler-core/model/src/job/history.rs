@@ -28,14 +28,24 @@ pub fn result_of<'a>(
 ) -> Option<&'a Finished> {
     let run = desired.origin().job_runs.get(&slot.group)?;
     let wanted = desired.wanted(slot)?;
-    let history = histories(observed, &slot.group).iter().find(|known| known.run.is_same(run))?;
-    let valid = |index: u32| {
+    let all = histories(observed, &slot.group);
+    let own = |index: u32| {
+        let history = all.iter().find(|known| known.run.is_same(run))?;
         history.finished.get(&index).filter(|result| {
             result.work == run.work()
                 && result.repetition == run.repetition(wanted.power.round(index))
                 && result.provider == wanted.spec.provider
         })
     };
+    let kept = |index: u32| {
+        let kept = run.kept?;
+        let history = all.iter().find(|known| known.run.born == kept.born)?;
+        let repetition = wanted.power.round(index).saturating_sub(kept.missed_rounds);
+        let result = history.finished.get(&index)?;
+        (result.work == kept.work && result.repetition == repetition).then_some(result)
+    };
+    let valid = |index: u32| own(index).or_else(|| kept(index));
+
     let lacks_rank =
         wanted.spec.is_together() && (0..wanted.count).any(|index| valid(index).is_none());
     if lacks_rank || run.current != wanted.revision || desired.schedule(&slot.group).is_some() {

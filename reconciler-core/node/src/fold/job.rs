@@ -6,12 +6,18 @@ use crate::{
         settings::job::{JobRun, JobTerms},
     },
     effect::FailureClass,
-    fold::{failure::classify, node_update::NodeUpdate, stages, transition::begin_delete, trial},
+    fold::{
+        failure::{blame, classify},
+        node_update::NodeUpdate,
+        stages,
+        transition::begin_delete,
+        trial,
+    },
     id::{LogicalNodeId, SessionId},
     money::Money,
     record::{
         DeleteReason, FailureFacts, Finished, NodeRecord, NodeStage, ProviderMetadata, Remains,
-        job::{Fallback, FetchWarning, Fetched, Release, Roster, Setback, Stop, Upload},
+        job::{FetchWarning, Fetched, Release, Resumed, Roster, Saved, Setback, Stop, Upload},
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -47,6 +53,8 @@ pub enum JobChange {
     Recall(Box<Finished>),
     /// It is held for this failure of two trials. With `None`, a trial has succeeded since.
     HoldWithSweep(Option<Redacted>),
+    /// Its values have left the `matrix`, so its failures need nobody's attention.
+    Drop,
     /// Whether other trials have all the turns.
     LackTurn(bool),
     /// A person opens a command on its machine.
@@ -54,13 +62,14 @@ pub enum JobChange {
     /// Whether its machine has such a command. `None` if it did not answer.
     Checked(Option<bool>),
     Uploading(Upload),
-    Prepared(Option<Fallback>),
+    Prepared(Resumed),
     /// Its outputs were fetched. `before` is its next session, if no workload ran meanwhile.
     Fetched {
         files: u64,
         bytes: u64,
         before: Option<SessionId>,
         warning: Option<FetchWarning>,
+        saved: Saved,
     },
     /// Its machine runs again. It had stopped itself this long ago, if it did so.
     Started(Option<Millis>),
@@ -124,15 +133,17 @@ pub fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
         }
         JobChange::Recall(finished) => trial::recall(f, finished),
         JobChange::HoldWithSweep(why) => trial::hold_with_sweep(f, why.as_ref()),
+        JobChange::Drop => trial::drop_failures(f),
         JobChange::LackTurn(lacks) => job.lacks_turn = *lacks,
         JobChange::Opened => trial::opened(job, now),
         JobChange::Checked(found) => trial::checked(job, *found, now),
         JobChange::Uploading(upload) => job.upload = Some(*upload),
-        JobChange::Prepared(fallback) => trial::prepared(f, *fallback),
-        &JobChange::Fetched { files, bytes, before, ref warning } => {
+        JobChange::Prepared(resumed) => trial::prepared(f, resumed),
+        &JobChange::Fetched { files, bytes, before, ref warning, ref saved } => {
             job.warning.clone_from(warning);
             job.fetched = Some(Fetched { at: now, files, bytes });
             (job.is_final_before, job.setback) = (before, None);
+            blame::note_save(f, saved, before.is_none());
         }
         JobChange::Started(_) => {
             (job.switched_at, job.setback) = (now, None);

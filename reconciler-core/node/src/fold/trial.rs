@@ -10,7 +10,7 @@ use crate::{
     record::{
         Endpoint, EventKind, Finished, LeaseFacts, LeaseId, MemberFacts, NodeStage,
         ProviderMetadata,
-        job::{Commands, Crash, Fallback, JobFacts, Release},
+        job::{Commands, Crash, JobFacts, Release, Resumed},
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -69,6 +69,13 @@ pub(super) fn hold_with_sweep(f: &mut NodeUpdate<'_>, why: Option<&Redacted>) {
     }
 }
 
+pub(super) fn drop_failures(f: &mut NodeUpdate<'_>) {
+    if let Some(hold) = f.record.hold.take() {
+        f.emit(EventKind::Released(hold.code));
+    }
+    f.record.forget_failures();
+}
+
 /// Leaves the record as that of a completed job whose machine was released.
 pub(super) fn recall(f: &mut NodeUpdate<'_>, finished: &Finished) {
     let session = f.record.next_session;
@@ -91,12 +98,15 @@ pub(super) fn recall(f: &mut NodeUpdate<'_>, finished: &Finished) {
     f.enter(NodeStage::Dormant { lease, endpoint, member, completed: Some(finished.at) });
 }
 
-pub(super) fn prepared(f: &mut NodeUpdate<'_>, fallback: Option<Fallback>) {
+pub(super) fn prepared(f: &mut NodeUpdate<'_>, resumed: &Resumed) {
     let session = f.record.next_session;
     let job = f.record.job_mut();
     job.prepared_at = Some(f.now);
     job.prepared_for = Some(session);
-    job.fallback = fallback;
+    job.fallback = resumed.fallback;
+    job.resumed_from.clone_from(&resumed.save);
+    job.interruptions.alternatives = resumed.alternatives;
+    job.interruptions.has_new_save = false;
     job.setback = None;
     job.upload = None;
 }

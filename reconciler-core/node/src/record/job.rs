@@ -4,6 +4,7 @@
 use crate::{
     desired::{
         Location,
+        compact_serde::is_default,
         settings::job::{JobRun, JobTerms, Outputs},
     },
     effect::lease::ProviderMetadata,
@@ -14,6 +15,7 @@ use crate::{
     redact::Redacted,
     time::{Millis, Timestamp},
 };
+use alloc::{string::String, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +69,14 @@ pub struct JobFacts {
     pub(crate) prepared_for: Option<SessionId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Fallback>,
+    /// The save that this attempt got at its last start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resumed_from: Option<Redacted>,
+    /// The save that the next attempt would get.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub newest_save: Option<Redacted>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub interruptions: Interruptions,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upload: Option<Upload>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -83,6 +93,40 @@ pub struct JobFacts {
     /// True while other trials have the turns, so that its stopped machine is not started.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub lacks_turn: bool,
+}
+
+/// Tells bad luck and bad machines from the failures of a job's own code.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Interruptions {
+    /// The machines that were taken away or lost.
+    pub preemptions: u32,
+    /// Those among them that count as failures, until the job saves again.
+    pub unsaved: u32,
+    /// True if a save has arrived since the last start.
+    pub has_new_save: bool,
+    /// The number of earlier states that the last start could fall back to.
+    pub alternatives: u32,
+    /// The crashes that were blamed on a state, since the job last ran on after a save.
+    pub fallbacks: u32,
+    /// The machines that were given up for crashes, by their provider's ids.
+    pub faulty_machines: Vec<String>,
+}
+
+/// The checkpoint that an attempt was given.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Resumed {
+    pub save: Option<Redacted>,
+    pub fallback: Option<Fallback>,
+    /// The number of other states.
+    pub alternatives: u32,
+}
+
+/// The newest checkpoint after a fetch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Saved {
+    pub name: Option<Redacted>,
+    pub is_new: bool,
 }
 
 /// The state that an attempt got in place of the last files that were fetched.
@@ -188,7 +232,10 @@ impl NodeRecord {
     /// What outlasts its lease: where its outputs are, if any were fetched, and how it has failed.
     pub(crate) fn job_without_lease(&self) -> Option<alloc::boxed::Box<JobFacts>> {
         let job = self.job().filter(|job| {
-            job.fetched.is_some() || job.crash.is_some() || job.held_with_sweep.is_some()
+            job.fetched.is_some()
+                || job.crash.is_some()
+                || job.held_with_sweep.is_some()
+                || !is_default(&job.interruptions)
         })?;
         Some(
             JobFacts {
@@ -196,6 +243,8 @@ impl NodeRecord {
                 fetched: job.fetched,
                 crash: job.crash.clone().map(|crash| Crash { early_before: None, ..crash }),
                 held_with_sweep: job.held_with_sweep,
+                newest_save: job.newest_save.clone(),
+                interruptions: job.interruptions.clone(),
                 ..JobFacts::default()
             }
             .into(),
@@ -332,7 +381,16 @@ impl NodeRecord {
     /// The failures in a row, without the creates that found no machine.
     #[doc(hidden)]
     pub fn own_failures(&self) -> u32 {
-        self.backoff.failures.saturating_sub(self.retries.as_ref().map_or(0, |it| it.outages))
+        self.counted_failures().saturating_sub(self.retries.as_ref().map_or(0, |it| it.outages))
+    }
+
+    /// The failures in a row, without the preemptions and fallbacks that cost a job no attempt.
+    pub fn counted_failures(&self) -> u32 {
+        self.backoff.failures.saturating_sub(self.excused_failures())
+    }
+
+    pub fn excused_failures(&self) -> u32 {
+        self.retries.as_ref().map_or(0, |retries| retries.excused)
     }
 }
 

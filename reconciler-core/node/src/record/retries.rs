@@ -35,6 +35,9 @@ pub struct Retries {
     /// the limit.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) outages: u32,
+    /// How many were preemptions or fallbacks that cost a job no attempt.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) excused: u32,
     /// True if the provider allows unlimited retries.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) unlimited: bool,
@@ -148,8 +151,7 @@ impl NodeRecord {
         if self.stage.has_workload() {
             return forever && self.has_default_liveness_budget();
         }
-        let counted = self.backoff.failures.saturating_sub(retries.outages);
-        forever || (retries.outages > 0 && counted < attempts)
+        forever || (retries.outages > 0 && self.own_failures() < attempts)
     }
 
     /// True if the node of a slot in a crash loop is healthy again, which ends the hold.
@@ -203,6 +205,8 @@ impl NodeRecord {
         self.backoff = Backoff::default();
         if self.crash_loop().is_none() {
             self.retries = None;
+        } else if let Some(retries) = &mut self.retries {
+            retries.excused = 0;
         }
     }
 
@@ -220,7 +224,8 @@ impl NodeRecord {
     pub(crate) fn raise_failures(&mut self, failures: u32) {
         if failures > self.own_failures() {
             let outages = self.retries.as_ref().map_or(0, |retries| retries.outages);
-            self.backoff.failures = failures.saturating_add(outages);
+            self.backoff.failures =
+                failures.saturating_add(outages).saturating_add(self.excused_failures());
         }
     }
 

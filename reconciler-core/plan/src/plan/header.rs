@@ -144,6 +144,13 @@ pub(super) fn spec_digest(shape: &ClusterShape, covers: &dyn Fn(&GroupId) -> boo
             text.push_str(&Canon::object([(group.group.as_str(), settings.canon())]).write());
         }
     }
+    // The flags `--resume` and `--keep-finished` change what a job does, but not its revision.
+    for (name, run) in shape.origin().job_runs.iter().filter(|(name, _)| covers(name)) {
+        if run.was_resumed || run.kept.is_some() {
+            let flags = [run.was_resumed, run.kept.is_some()].map(Canon::Bool);
+            text.push_str(&Canon::object([(name.as_str(), Canon::list(flags))]).write());
+        }
+    }
     for (id, spec) in shape.resources() {
         let keys = spec.keys().into_iter().map(|(key, value)| (key, Canon::text(&value)));
         let down = Canon::Bool(shape.origin().down);

@@ -32,13 +32,20 @@ pub struct GpuProvider {
     /// Empty until it has been asked.
     #[doc(hidden)]
     pub surveys: GpuSurveys,
+    /// `None` while it is measured again, which new nodes wait for.
+    pub memory: Option<GpuMemory>,
 }
+
+/// The MiB in use on each device, by site.
+#[doc(hidden)]
+pub type GpuMemory = BTreeMap<Option<String>, BTreeMap<u32, u64>>;
 
 #[doc(hidden)]
 impl ClusterState {
     /// Has the nodes of `provider` assigned their GPUs. They wait for [`Self::fold_gpus`].
     pub fn expect_gpus(&mut self, provider: ProviderName, is_local: bool, capacity: Option<u64>) {
-        let unknown = GpuProvider { is_local, capacity, surveys: GpuSurveys::new() };
+        let memory = Some(GpuMemory::new());
+        let unknown = GpuProvider { is_local, capacity, surveys: GpuSurveys::new(), memory };
         Arc::make_mut(&mut self.gpus).insert(provider, unknown);
     }
 
@@ -52,6 +59,13 @@ impl ClusterState {
             ) {
                 known.surveys.insert(site, survey);
             }
+        }
+    }
+
+    /// Records the memory in use. `None` makes the nodes that need a GPU wait for the next reading.
+    pub fn fold_gpu_memory(&mut self, provider: &ProviderName, memory: Option<GpuMemory>) {
+        if let Some(known) = Arc::make_mut(&mut self.gpus).get_mut(provider) {
+            known.memory = memory;
         }
     }
 

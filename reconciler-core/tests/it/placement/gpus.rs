@@ -53,6 +53,22 @@ fn layout(fleet: &Fleet) -> String {
 }
 
 #[test]
+fn node_gets_the_device_with_the_least_memory_in_use_and_a_warning_if_that_is_busy() {
+    for (used, expected, warnings) in [([23_900, 3], "a1", 0), ([9_000, 23_900], "a0", 1)] {
+        let mut fleet = Fleet::empty();
+        survey(&mut fleet, [found(&[0, 1]), found(&[])]);
+        let memory = [(Some("a".into()), (0..).zip(used).collect())].into();
+        fleet.state.fold_gpu_memory(&name("own"), Some(memory));
+        fleet.apply(&unlimited(&[needing(1, "train", 1)]));
+
+        assert_eq!(layout(&fleet), expected);
+        let node = fleet.records().next().unwrap();
+        let found = reconciler_core::placement::busy_gpus(&fleet.state, &node.slot, &node.spec);
+        assert_eq!(found.len(), warnings, "{found:?}");
+    }
+}
+
+#[test]
 fn nodes_go_where_devices_are_free() {
     let (none, broken) = (|| GpuSurvey::Unsupported, GpuSurvey::Failed("no driver".into()));
     let cases = [

@@ -8,7 +8,7 @@ use reconciler_core::{
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::SessionId,
-    job,
+    job::{self, Preemptions},
     observed::{
         ClusterState, Endpoint, LeaseFacts, NodeRecord, NodeStage, ProviderMetadata, StageName,
     },
@@ -88,6 +88,37 @@ fn last_attempt_of_a_job_is_held_however_late_it_ends() {
         let mut service = stable(GroupKind::Service, ATTEMPTS - 1);
         let _folded = inspected(&mut service, SLOT, end, at(900_000));
         assert_eq!(of(&service, SLOT).backoff.failures, 1, "{case}");
+    }
+}
+
+/// Outbids a job with the default attempts, whose earlier preemptions and saves are given.
+fn outbid(terms: Preemptions, earlier: u32, has_new_save: bool) -> NodeRecord {
+    let mut record = rented(&task(GroupKind::Job), 0);
+    let job = record.job_mut();
+    job.terms.preemptions = terms;
+    job.interruptions.preemptions = earlier;
+    job.interruptions.has_new_save = has_new_save;
+
+    let providers = [(record.spec.provider.clone(), false)].into();
+    let mut state = state([record]).with_retries(providers, at(0));
+    let lost = exited(lease_with(ProviderMetadata::LOST, "outbid"), 1);
+    let _folded = inspected(&mut state, SLOT, lost, at(1));
+    NodeRecord::clone(of(&state, SLOT))
+}
+
+#[test]
+fn preemption_after_a_save_is_free_up_to_a_limit() {
+    let last = Preemptions::MAX - 1;
+    for (terms, earlier, has_new_save, failed, is_held) in [
+        (Preemptions::Counted, 0, true, 1, false),
+        (Preemptions::Limited, 0, false, 1, false),
+        (Preemptions::Limited, last - 1, true, 0, false),
+        (Preemptions::Limited, last, true, 0, true),
+        (Preemptions::Unlimited, last, true, 0, false),
+    ] {
+        let record = outbid(terms, earlier, has_new_save);
+        let found = (record.failed_attempts(), record.hold.is_some());
+        assert_eq!(found, (Some(failed), is_held), "{terms:?} after {earlier}");
     }
 }
 

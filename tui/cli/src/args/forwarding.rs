@@ -109,6 +109,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
             reset: is_set(args, "reset"),
             reset_inputs: is_set(args, "reset_inputs"),
             resume: is_set(args, "resume"),
+            keep_finished: is_set(args, "keep_finished"),
             renew_certificates: is_set(args, "renew_certificates"),
             force: is_set(args, "force"),
         };

@@ -30,7 +30,14 @@ const FAMILIES: [Family; 8] = [
     Family {
         heading: "Deploying the file",
         verb: "up",
-        options: &["reset", "reset-inputs", "resume", "renew-certificates", "force"],
+        options: &[
+            "reset",
+            "reset-inputs",
+            "resume",
+            "keep-finished",
+            "renew-certificates",
+            "force",
+        ],
     },
     Family {
         heading: "Copying a volume",

@@ -43,6 +43,9 @@ pub struct ResetFlags {
     /// Let jobs go on from their checkpoints, although their code, arguments or variables have changed.
     #[arg(long)]
     pub resume: bool,
+    /// Leave the trials that have completed alone, although their code, arguments or variables have changed.
+    #[arg(long)]
+    pub keep_finished: bool,
     /// Replace the automatic certificates and their keys now.
     #[arg(long)]
     pub renew_certificates: bool,

@@ -40,6 +40,8 @@ fn line(job: &JobView) -> Option<String> {
     trial.extend(job.gpu.iter().map(|gpu| format!("on {gpu}")));
     let mut parts = Vec::from_iter(outputs);
     parts.extend(job.upload.map(|upload| upload.to_string()));
+    parts.extend(job.resumed_from.iter().map(|save| format!("resumed from {save}")));
+    parts.extend(job.newest_save.iter().map(|save| format!("would resume from {save}")));
     parts.extend(job.fallback.map(|fallback| fallback.to_string()));
     parts.extend(job.problem.clone());
     parts.extend(machine(job));

@@ -7,12 +7,12 @@ use serde_json::json;
 use super::support::{Vast, machines, shows};
 use crate::support::world::{World, until_true};
 
-fn read(world: &World, path: &str) -> String {
+pub(super) fn read(world: &World, path: &str) -> String {
     fs::read_to_string(world.dir().join(path)).unwrap_or_default()
 }
 
 /// The keys of a job. Its `$1` is the folder of the outputs, and `$2` that of the test.
-fn job(world: &World, script: &str) -> String {
+pub(super) fn job(world: &World, script: &str) -> String {
     fs::create_dir_all(world.dir().join("app")).unwrap();
     fs::write(world.dir().join("app/run.sh"), script).unwrap();
     format!(

@@ -33,7 +33,7 @@ fn unclear_and_refused_requests_neither_duplicate_nor_leak() {
     vast.order(&json!({
         "page_size": 2, "listing_lag": 0.5, "gaps": {"create": 0.1, "list": 0.05},
         "faults": {"create": create, "attach": ["lost", "429_retry_after"]},
-        "machines": {"502": "proxy_only", "504": "odd_state"},
+        "machines": {"501": "closed_port", "502": "proxy_only", "504": "odd_state"},
     }));
     world.expect(0, &UP);
     assert!(vast.has_played_faults());

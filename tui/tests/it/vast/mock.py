@@ -41,7 +41,7 @@ SETTINGS = {
     # The least seconds between two calls, by call.
     "gaps": {},
     "searches_left": 10**6,
-    # By machine id: oci, exited, offline, stuck, no_sshd, key_modes, proxy_only, odd_state or outbidden.
+    # By machine id: oci, exited, offline, stuck, no_sshd, key_modes, proxy_only, closed_port, odd_state or outbidden.
     "machines": {},
     # By private image, the `image_login` that can pull it.
     "logins": {},
@@ -111,11 +111,16 @@ def offer(index, disk, is_bid):
         "cpu_arch": "amd64", "datacenter": index % 3 == 2,
         "disk_space": 400.0, "geolocation": "Texas, US" if index % 2 else "Bavaria, DE",
         "reliability2": 0.999 - index % 5 / 100, "cuda_max_good": 13.0, "compute_cap": 890, "inet_down": 900.0,
+        "reliability": 0.999 - index % 5 / 100, "inet_up": 800.0,
         "duration": 30 * 86400.0, "inet_down_cost": 0.002, "inet_up_cost": 0.004, "cluster_id": index // 6 + 1,
         "direct_port_count": 50, "verified": True, "external": False, "rentable": True,
         "rented": False, "min_bid": base / 2, "storage_total_cost": storage,
         "dph_total": (base / 2 if is_bid else base) + storage,
     }
+
+
+# An offer shows `reliability2`, but the official client searches only by `reliability`.
+SEARCHABLE = set(offer(0, 0, False)) - {"reliability2"}
 
 
 def matches(row, filters):
@@ -224,6 +229,8 @@ class Service:
             row["status_msg"] = f"Error response from daemon: pull access denied for {order.get('image_login')}"
         if state == "running" and is_direct:
             row["ports"] = {"22/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(port)}]}
+            if fault == "closed_port":
+                row["ports"]["22/tcp"][0]["HostPort"], row["ssh_port"] = "1", port
         return row
 
     def respond(self, method, path, key, fields):
@@ -276,9 +283,12 @@ class Service:
         # The limit bounds the scan, not the results.
         rows = [offer(index, disk, kind == "bid") for index in range(self.settings["offers"])][:limit]
         rows = [row | self.settings["offer_fields"].get(str(index), {}) for index, row in enumerate(rows)]
-        if kind not in ("on-demand", "ondemand", "bid", "reserved") or set(query) - set(offer(0, 0, False)):
+        if kind not in ("on-demand", "ondemand", "bid", "reserved") or set(query) - SEARCHABLE:
             return invalid(f"bad search: {kind} {sorted(query)}")
         rows = [row for row in rows if row["machine_id"] not in rented and matches(row, query)]
+        # Reported of the real service: a CUDA version without a floor for the GPU hides the newest models.
+        if "cuda_max_good" in query and "compute_cap" not in query:
+            rows = [row for row in rows if not row["gpu_name"].startswith("H")]
         for field, direction in reversed(order):
             rows.sort(key=lambda row: row.get(field, 0), reverse=direction == "desc")
         return 200, {"offers": rows}

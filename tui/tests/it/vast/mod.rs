@@ -8,6 +8,7 @@ mod guide;
 mod images;
 mod jobs;
 mod moves;
+mod preemptions;
 mod private_images;
 mod releases;
 mod restore;

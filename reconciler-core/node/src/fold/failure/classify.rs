@@ -4,7 +4,10 @@
 use crate::{
     desired::GroupKind,
     effect::FailureClass,
-    fold::{failure::crash_loop, node_update::NodeUpdate},
+    fold::{
+        failure::{blame, crash_loop},
+        node_update::NodeUpdate,
+    },
     hold::{Hold, HoldCode},
     limits,
     record::{EventKind, FailureFacts, NodeStage, Remains, Retry, delay},
@@ -24,6 +27,9 @@ pub(super) enum NextAttempt {
 pub fn fail(node: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
     let next = end_attempt(node, &failure);
     let leased = node.record.stage.lease().is_some() || !matches!(remains, Remains::Nothing);
+    if failure.class == FailureClass::Workload && !blame::will_fall_back(node) {
+        blame::avoid_machine(node);
+    }
     crash_loop::note_failure(node, failure.class, leased);
     count_failure(node, &failure, next);
     if failure.class == FailureClass::Workload && !matches!(remains, Remains::Nothing) {
@@ -107,6 +113,8 @@ pub fn charge_loss(node: &mut NodeUpdate<'_>, message: Redacted) {
 
 /// Counts a failure, schedules the next attempt, and holds the slot if no attempt is left.
 pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, next: NextAttempt) {
+    blame::assign(node, failure.class);
+
     let policy = node.record.policy.restart.clone();
     let backoff = &mut node.record.backoff;
     backoff.failures = backoff.failures.saturating_add(1);
@@ -118,7 +126,8 @@ pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, n
         delay
     };
     backoff.not_before = Some(node.now.after(delay));
-    let failures = backoff.failures;
+
+    let failures = node.record.counted_failures();
     match failure.class {
         FailureClass::Auth | FailureClass::Invalid => {
             hold(node, HoldCode::Refused, &failure.message);
@@ -141,6 +150,8 @@ pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, n
                     format!("{failures} failures in a row, the last: {last}")
                 };
                 hold(node, HoldCode::CrashLoop, &Redacted::new(&text));
+            } else if blame::is_preemption(node.record, failure.class) {
+                blame::limit_preemptions(node);
             }
         }
     }
@@ -148,7 +159,7 @@ pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, n
 
 /// Restores the crash-loop hold of a slot with no attempts left, after another hold displaced it.
 pub(crate) fn hold_if_used_up(node: &mut NodeUpdate<'_>) {
-    let failures = node.record.backoff.failures;
+    let failures = node.record.counted_failures();
     if failures >= node.record.policy.restart.attempts {
         let text = format!("{failures} failures in a row");
         hold(node, HoldCode::CrashLoop, &Redacted::new(&text));

@@ -62,7 +62,7 @@ fn recent_failures(record: &NodeRecord) -> u32 {
 }
 
 fn may_restart(record: &NodeRecord) -> bool {
-    let failures = record.backoff.failures;
+    let failures = record.counted_failures();
     // The slot's failures may be those of earlier leases, and the restarts of this lease may have
     // been requested, or be long past.
     let in_a_row = record.next_session.get().saturating_sub(2).min(recent_failures(record).into());

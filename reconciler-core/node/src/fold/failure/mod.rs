@@ -1,5 +1,6 @@
 //! Applies failures: retries, backoff and holds.
 
+pub(crate) mod blame;
 pub mod classify;
 pub mod crash_loop;
 pub mod in_place;

@@ -357,7 +357,7 @@ pub(crate) fn backing_off(record: &NodeRecord, until: Timestamp) -> Decision {
     }
 
     let attempts = record.policy.restart.attempts;
-    wait(Rule::Backoff { failures: record.backoff.failures, attempts }, Some(until))
+    wait(Rule::Backoff { failures: record.counted_failures(), attempts }, Some(until))
 }
 
 /// A held group takes no steps, unless it is being removed entirely. Effects in flight are still

@@ -26,6 +26,7 @@ const ANYWHERE: &str = "anywhere";
 /// The group's networks, while the attempt is on a provider that does not have them.
 const NETWORKS: &str = "placed.networks";
 /// The indices of the attempt's GPUs. An attempt without a location of its own can have them too.
+const AVOIDED: &str = "avoided-machines";
 const GPUS: &str = "placed.gpus";
 
 /// A provider and, if it has sites, one of them.
@@ -107,6 +108,17 @@ impl NodeSpec {
         let indices: Vec<_> = devices.iter().map(u32::to_string).collect();
         self.set_setting(GPUS, (!devices.is_empty()).then(|| indices.join(",")));
         self
+    }
+
+    /// Tells the provider of a request which machines it must not rent. This is never journaled.
+    #[doc(hidden)]
+    pub fn avoid_machines(&mut self, ids: &[String]) {
+        self.set_setting(AVOIDED, Some(ids.join(",")));
+    }
+
+    #[doc(hidden)]
+    pub fn avoided_machines(&self) -> impl Iterator<Item = &str> {
+        self.setting(AVOIDED).into_iter().flat_map(|text| text.split(','))
     }
 
     /// The spec as the attempt's group declared it.

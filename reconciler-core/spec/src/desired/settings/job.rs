@@ -38,6 +38,26 @@ pub struct JobTerms {
     /// In the terms of a record, the values of its trial.
     #[serde(default, skip_serializing_if = "is_default")]
     pub values: Values,
+    /// Only the terms of a record have it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub preemptions: Preemptions,
+}
+
+/// The cost of a lost machine to a job that has saved on it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Preemptions {
+    /// One attempt, because the file sets `attempts` or the job does not resume.
+    #[default]
+    Counted,
+    /// Nothing, but the job is held after [`Self::MAX`] of them.
+    Limited,
+    /// Nothing, because a `ttl` or `max_total` bounds the bill.
+    Unlimited,
+}
+
+impl Preemptions {
+    pub const MAX: u32 = 20;
 }
 
 /// A data set that each machine gets once.
@@ -96,11 +116,31 @@ pub struct JobRun {
     /// The restart rounds that have passed while it was set aside for another run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub missed_rounds: u32,
+    /// Set by `up --keep-finished`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub kept: Option<KeptResults>,
+}
+
+/// Identifies the results of earlier work that count for a run too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptResults {
+    /// The beginning of the run that has them.
+    pub born: Generation,
+    pub work: RevisionDigest,
+    pub missed_rounds: u32,
 }
 
 impl JobRun {
     pub const fn new(born: Generation, first: RevisionDigest) -> Self {
-        Self { born, first, current: first, was_resumed: false, changed: None, missed_rounds: 0 }
+        Self {
+            born,
+            first,
+            current: first,
+            was_resumed: false,
+            changed: None,
+            missed_rounds: 0,
+            kept: None,
+        }
     }
 
     pub fn is_same(&self, other: &Self) -> bool {

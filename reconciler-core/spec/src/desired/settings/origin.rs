@@ -169,6 +169,10 @@ pub struct ApplyOptions {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub resumes: bool,
+    /// True if the completed trials of changed jobs do not run again.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub keeps_finished: bool,
     /// True if every automatic certificate is ordered again.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
@@ -213,6 +217,7 @@ impl Origin {
             keeps_release: false,
             adopts: false,
             resumes: false,
+            keeps_finished: false,
             renews_certificates: false,
             release: ReleaseNote::NONE,
             scales: None,
