@@ -155,12 +155,14 @@ fn has_files(group: &GroupState) -> bool {
     group.records().filter_map(|record| record.job()?.fetched).any(|fetched| fetched.files > 0)
 }
 
-/// Completes the new attempts whose work is done already.
+/// Completes the new attempts whose work is done already, and releases those whose work is dropped.
 pub fn recalls(observed: &ClusterState, desired: &ClusterShape) -> Vec<JobDecision> {
     let mut decisions = Vec::new();
     for record in concerned(observed) {
         if let Some(result) = history::earlier_result(record, observed, desired) {
             decisions.push(JobDecision::new(record, JobChange::Recall(Box::new(result.clone()))));
+        } else if sweep::is_held_in_vain(record, desired) {
+            decisions.push(JobDecision::new(record, JobChange::Drop));
         }
     }
     decisions

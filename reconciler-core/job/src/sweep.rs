@@ -123,7 +123,12 @@ fn shared_failure(trials: &[&NodeRecord]) -> Option<SharedFailure> {
     None
 }
 
-fn is_held_for_failures(trial: &NodeRecord) -> bool {
+/// True for a trial that is held for failures, although its values have left the `matrix`.
+pub(super) fn is_held_in_vain(trial: &NodeRecord, desired: &ClusterShape) -> bool {
+    if !desired.trial(&trial.slot).is_some_and(|own| own.is_dropped) {
+        return false;
+    }
+
     let held_with_sweep = trial.job().and_then(|job| job.held_with_sweep);
     trial.crash_loop().is_some()
         || trial.hold.as_ref().is_some_and(|hold| held_with_sweep == Some(hold.since))
@@ -150,9 +155,6 @@ fn holds(
         && dropped.iter().any(|trial| trial.job().is_some_and(|job| job.crash.is_some()));
 
     let mut decisions = Vec::new();
-    for trial in dropped.into_iter().filter(|trial| is_held_for_failures(trial)) {
-        decisions.push(JobDecision::new(trial, JobChange::Drop));
-    }
     for trial in
         trials.into_iter().filter(|trial| matches!(trial.stage, NodeStage::New) && trial.is_live())
     {

@@ -11,6 +11,7 @@ mod service;
 mod ssh;
 mod timed;
 mod volume_move;
+mod volume_restore;
 
 pub(crate) use counts::count;
 pub(crate) use timed::run;

@@ -121,6 +121,7 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
             "setup" => compare_setups(&binary),
             "outputs" => super::outputs::fetch(&binary),
             "inputs" => super::outputs::send(&binary),
+            "restore" => super::volume_restore::compare(&binary),
             "move" => super::volume_move::compare(&binary),
             "peers" => peers::compare(shell, &binary),
             _ => compare_starts(&binary),

@@ -18,7 +18,7 @@ const BENCHES: [(&str, &str, &str); 6] = [
 ];
 
 /// The benchmarks that measure a whole binary.
-const OF_A_BINARY: [&str; 16] = [
+const OF_A_BINARY: [&str; 17] = [
     "supervisors",
     "compose",
     "dev",
@@ -32,6 +32,7 @@ const OF_A_BINARY: [&str; 16] = [
     "inputs",
     "setup",
     "move",
+    "restore",
     "rented",
     "kubernetes",
     "etcd",
@@ -80,7 +81,7 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "etcd") {
         etcd::run(shell, binary)?;
     }
-    for case in ["ssh", "deploy", "setup", "peers", "outputs", "inputs", "move"]
+    for case in ["ssh", "deploy", "setup", "peers", "outputs", "inputs", "move", "restore"]
         .into_iter()
         .filter(|case| name.is_none_or(|name| name == *case))
     {

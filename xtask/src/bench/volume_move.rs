@@ -8,7 +8,7 @@ use super::ssh::{ROUNDS, Rig, levelhead, median};
 use crate::shell::Shell;
 
 const HOSTS: [&str; 2] = ["127.0.1.1", "127.0.1.2"];
-const GROUP: &str = "count = 1\nboot.command = ['sleep', '3600']\nboot.volumes = ['data']\n\
+pub(super) const GROUP: &str = "count = 1\nboot.command = ['sleep', '3600']\nboot.volumes = ['data']\n\
                      boot.env.VOLUME = '{volume:data}'\n\
                      [volume.data]\nprovider = 'own'\nhost = '127.0.1.1'\n";
 /// Prints the path of the file in the volume.

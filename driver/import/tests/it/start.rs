@@ -33,9 +33,9 @@ fn a_procfile_runs_from_its_source_on_every_host() {
     assert_has(
         &text,
         &[
-            "{ name = \"host_2\", address = \"me@a.test:2222\" }",
-            "[driver]\nhost = \"a.test\"",
-            "[ingress]\nhosts = [\"a.test\", \"host_2\"]",
+            "{ name = \"web2\", address = \"me@a.test:2222\" }",
+            "[driver]\nhost = \"web1\"",
+            "[ingress]\nhosts = [\"web1\", \"web2\"]",
             "[deploy]\natomic = true\nstrict = true\nenv = \"server\"\nkeep_databases = true",
             "[template.app]\nprovider = \"servers\"\nboot.source = \".\"",
             "extends = \"app\"\ncount = 2",
@@ -57,7 +57,7 @@ fn containers_are_built_and_publish_no_fixed_port_on_a_host() {
     let text = start(COMPOSE);
     assert_has(
         &text,
-        &["{ tcp5432 = 5432 }", "group = \"app\"\ndomains", "[volume.data]\nhost = \"a.test\""],
+        &["{ tcp5432 = 5432 }", "group = \"app\"\ndomains", "[volume.data]\nhost = \"web1\""],
     );
 }
 

@@ -60,6 +60,7 @@ impl ClusterState {
                     | JobChange::Abandon
                     | JobChange::Recall(_)
                     | JobChange::HoldWithSweep(_)
+                    | JobChange::Drop
             );
             if needs_lease && f.record.stage.lease().is_none() {
                 return Verdict::Stale;

@@ -103,7 +103,7 @@ fn outbid(terms: Preemptions, earlier: u32, has_new_save: bool) -> NodeRecord {
     let mut state = state([record]).with_retries(providers, at(0));
     let lost = exited(lease_with(ProviderMetadata::LOST, "outbid"), 1);
     let _folded = inspected(&mut state, SLOT, lost, at(1));
-    NodeRecord::clone(of(&state, SLOT))
+    NodeRecord::clone(&of(&state, SLOT))
 }
 
 #[test]

@@ -161,6 +161,7 @@ fn update_deadline_is_clamped_when_the_clock_goes_back() {
     state.mark_due(at(0));
     for state in [state, restarted] {
         let rollout = state.rollout(&group("web")).expect("an update");
-        assert_eq!((rollout.since, rollout.deadline), (at(0), Some(at(0).after(patience))));
+        assert!(rollout.since < at(0), "nodes that are clamped to now must stay new");
+        assert_eq!(rollout.deadline, Some(at(0).after(patience)));
     }
 }

@@ -186,7 +186,8 @@ impl Restart {
             }
             // After a failure, systemd would try again until the original server happens to be down.
             Some(EarlyEnd::Refuse(why)) if !is_in_unit() => {
-                Err(Failure::new(Exit::Refused, why.clone()).hint("then run `levelhead driver -d`"))
+                Err(Failure::new(Exit::Unavailable, why.clone())
+                    .hint("then run `levelhead driver -d`"))
             }
             Some(EarlyEnd::Refuse(_)) | None => Ok(None),
         }

@@ -101,7 +101,8 @@ fn settings(id: &str) -> BTreeMap<String, Value> {
     set("Hostname", json!(config["Hostname"].as_str().filter(|name| !is_default(name))));
     // Compose lists a variable that it does not pass by its name alone.
     let env = config["Env"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    set("Env", env.filter(|it| it.contains('=') && !it.starts_with("LEVELHEAD_")).collect());
+    let is_ours = |entry: &str| entry.starts_with("LEVELHEAD_") || entry == "PYTHONUNBUFFERED=1";
+    set("Env", env.filter(|entry| entry.contains('=') && !is_ours(entry)).collect());
     let is_ours = |name: &str| name.starts_with("levelhead.") || name.starts_with("com.docker.");
     set(
         "Labels",

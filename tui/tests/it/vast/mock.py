@@ -180,6 +180,7 @@ class Service:
 
     def act(self, instance, event):
         self.machines[instance["id"]].power_off()
+        instance.setdefault("first_stopped_at", time.time())
         if event == "expired":
             instance["ends_at"], event = time.time(), "stopped"
         instance["state"] = {"resumed": "loading", "outbid": "stopped", "vanished": "destroyed"}.get(event, event)

@@ -37,12 +37,16 @@ fn job_that_saves_on_each_machine_outlasts_its_attempts_under_one_id() {
 #[test]
 fn machine_that_was_given_up_for_crashes_is_not_rented_again() {
     let Some(vast) = Vast::start() else { return };
-    let world = vast.world();
+    let mut world = vast.world();
     let keys = job(&world, "echo >>$2/starts; test $(wc -l <$2/starts) -gt 4 && echo >$1/model");
     vast.write(&world, "", &keys);
     // With one offer, only the refusal keeps the job from the cheapest machine.
     vast.order(&json!({"offers": 1}));
-    shows(&world, 75, "up --yes --timeout 20s", "on which the job has not crashed");
+    world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
+    until_true("it waits for another", || {
+        world.run(&["events"]).out.contains("on which the job has not crashed")
+    });
     assert_eq!(machines(&vast.instances()), [500]);
 }
 

@@ -272,7 +272,7 @@ impl<'a> DryRun<'a> {
 
     /// Completes the jobs whose work is done already. Returns true if there were any.
     fn recall_results(&mut self, now: Timestamp) -> bool {
-        if self.state.run_record().jobs.is_empty() {
+        if self.input.target.origin().job_runs.is_empty() {
             return false;
         }
         let recalls = crate::job::recalls(&self.state, self.input.target);

@@ -46,7 +46,10 @@ fn a_driver_recovers_each_time_and_spares_the_newer_backup_until_the_user_decide
             let status = status(&ada);
             status.contains("volume data has gone back") && status.contains("converged")
         });
-        assert_has(&status(&ada), &[&newer, "release 2"]);
+        assert_has(&status(&ada), &[&newer]);
+        for node in ["web-0", "web-1"] {
+            assert_eq!(ada.expect(0, &format!("levelhead exec {node} -- cat version")).out, "2");
+        }
         ada.expect(0, "levelhead up --yes");
     }
     assert_has(
@@ -68,8 +71,7 @@ fn a_copy_that_is_reached_late_is_kept_and_a_rotated_secret_is_not_revived() {
     let ada = Checkout::new(&rig, "ada");
     let worker = format!(
         "[group.worker]\nprovider = 'own'\nboot.env_file = '.env'\nplacement.require.host = '{}'
-         boot.command = ['sh', '-c', 'echo $KEY >>{}; exec sleep 600']
-         boot.secret_env.KEY = 'env:KEY'",
+         boot.command = ['sh', '-c', 'echo $KEY >>{}; exec sleep 600']",
         Rig::address(1),
         rig.dir().join("keys").display()
     );
