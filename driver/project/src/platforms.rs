@@ -63,7 +63,9 @@ impl Platforms {
 
 pub fn heroku(folder: &Folder, facts: &mut Facts) {
     let file = &tree(folder, HEROKU, facts);
-    for addon in all(file, "addons").iter().filter_map(|addon| text(addon.or_entry("plan"), "")) {
+    // A Compose file lists its own databases, and may use SQLite where Heroku cannot.
+    let addons = if facts.is_stack { &[] } else { all(file, "addons") };
+    for addon in addons.iter().filter_map(|addon| text(addon.or_entry("plan"), "")) {
         database(HEROKU, addon, facts);
     }
 

@@ -247,3 +247,16 @@ fn rust_hugo_and_a_workspace_need_no_dockerfile() {
     let member = ("apps/web/package.json", r#"{"scripts": {"start": "node main.js"}}"#);
     assert_site(&[top, member], &["cd apps/web && exec npm run start"], &[]);
 }
+
+#[test]
+fn add_ons_of_heroku_do_not_join_a_compose_file() {
+    let heroku = ("app.json", r#"{"addons": ["heroku-postgresql"]}"#);
+    let compose = ("compose.yaml", "services: {web: {build: ., environment: {DB: /data/a.db}}}");
+    assert_site(&[IMAGE, compose, heroku], &["did not use the keys addons"], &["postgres"]);
+}
+
+#[test]
+fn a_compose_file_that_tests_several_databases_adds_none() {
+    let compose = ("compose.yaml", "services: {a: {image: postgres}, b: {image: mysql}}");
+    assert_site(&[IMAGE, compose], &["did not use the services a b"], &["DATABASE_URL"]);
+}

@@ -122,11 +122,16 @@ impl Stack {
     pub(crate) fn add_facts(&self, folder: &Folder, image: Option<&Dockerfile>, facts: &mut Facts) {
         let file = &self.files[0];
         let own = self.own(folder, image);
+        // A file with both SQL servers is for the project's tests, and does not say what a site needs.
+        let runs =
+            |engine| self.services.iter().any(|one| Engine::named(&one.image) == Some(engine));
+        let is_for_tests = runs(Engine::Postgres) && runs(Engine::Mariadb);
+
         let mut unused = Vec::new();
         for service in roles::services(&self.root, folder) {
             let name = &service.key;
-            if let Some(engine) = Engine::named(&service.image).filter(|_| !service.has("profiles"))
-            {
+            let is_needed = !is_for_tests && !service.has("profiles");
+            if is_needed && let Some(engine) = Engine::named(&service.image) {
                 facts.need(Guessed(file), engine);
                 continue;
             }
