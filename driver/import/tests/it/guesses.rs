@@ -260,3 +260,10 @@ fn a_compose_file_that_tests_several_databases_adds_none() {
     let compose = ("compose.yaml", "services: {a: {image: postgres}, b: {image: mysql}}");
     assert_site(&[IMAGE, compose], &["did not use the services a b"], &["DATABASE_URL"]);
 }
+
+#[test]
+fn a_declared_migration_runs_in_the_published_image() {
+    let heroku = ("app.json", r#"{"scripts": {"dokku": {"predeploy": "migrate"}}}"#);
+    let text = project(&[PUBLISHED, heroku]).site();
+    assert_has(&text, &["kind = \"job\"\nshape.image = \"acme/front\""]);
+}

@@ -19,7 +19,8 @@ use super::{
 use crate::{names, site::Front};
 
 /// The keys of a service that its migration needs too.
-const INHERITED: &str = "build depends_on env_file environment secrets user volumes working_dir";
+const INHERITED: &str =
+    "build image depends_on env_file environment secrets user volumes working_dir";
 
 /// The Dockerfile of a service, or the one that takes its place if it is for development.
 pub(super) fn for_production(service: &Service, folder: &Folder) -> Option<Dockerfile> {
