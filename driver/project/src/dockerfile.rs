@@ -149,7 +149,10 @@ impl Dockerfile {
                 "VOLUME" => stage.volumes.extend(paths),
                 "ENTRYPOINT" => stage.entrypoint = whole,
                 "CMD" => stage.command = whole,
-                "COPY" | "ADD" if is_local => stage.copied.extend(paths.rev().skip(1)),
+                "COPY" | "ADD" if is_local => {
+                    // Docker cannot leave the context, so it reads `../Gemfile` as `Gemfile`.
+                    stage.copied.extend(paths.rev().skip(1).map(|path| path.replace("../", "")));
+                }
                 _ => {}
             }
         }
@@ -176,6 +179,16 @@ impl Dockerfile {
                 normalized(&Path::new(&self.context).join(copied.trim_matches(['/', '*'])));
             path.starts_with(&copied) || (copied.starts_with(&path) && copied.extension().is_none())
         })
+    }
+
+    /// A file or folder that it copies and the project lacks, such as a program that CI builds first.
+    pub fn missing_input(&self, folder: &Folder) -> Option<String> {
+        let copied = self.stage().copied;
+        let tops = copied.iter().filter_map(|path| path.trim_start_matches("./").split('/').next());
+
+        // A pattern may match nothing. Variables, URLs and here-documents are not checked either.
+        let mut names = tops.filter(|name| !name.contains(['*', '?', '[', '$', ':', '<']));
+        names.find(|name| !folder.has(&format!("{}/{name}", self.context))).map(str::to_owned)
     }
 
     /// Its path from its context, unless it has the usual name.

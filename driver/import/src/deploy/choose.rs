@@ -57,6 +57,10 @@ pub(crate) fn start(
     if let Ok(Some(stack)) = Stack::find(folder, inputs) {
         stack.add_facts(folder, image.as_ref(), facts);
     }
+    if let Some(path) = image.as_ref().and_then(|file| file.missing_input(folder)) {
+        facts.warn(first, format!("it copies `{path}`, which the project lacks; create that before each deploy, or write a Dockerfile that builds it"));
+    }
+
     let source = if is_folder { first } else { Folder::parent(first) };
     let part = &folder.inside(image.as_ref().map_or(source, Dockerfile::application));
     let code = match image {
@@ -150,13 +154,6 @@ fn of_dockerfile(
     facts: &mut Facts,
 ) -> Result<Code> {
     facts.took(&file.path, "the build");
-    if file.path.contains('/') && facts.choices.from.is_empty() && !platforms.exists() {
-        facts.guess(
-            &file.path,
-            "check that it needs no earlier build step",
-            "it is for production",
-        );
-    }
     if let Some(stage) = platforms.target() {
         file.target = Some(stage.to_owned());
     } else if let Some(stage) = &file.target {

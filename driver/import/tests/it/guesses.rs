@@ -189,9 +189,8 @@ fn a_named_compose_file_keeps_its_published_image() {
 }
 
 #[test]
-fn a_dockerfile_in_a_subfolder_is_a_guess_and_its_compose_file_counts() {
+fn the_compose_file_beside_a_dockerfile_in_a_subfolder_counts() {
     let image = ("scripts/Dockerfile", IMAGE.1);
-    assert_site(&[image], &["needs no earlier build step"], &[]);
     assert_site(&[image, ("scripts/compose.yaml", PUBLISHED.1)], &["store:/store"], &[]);
 }
 
@@ -266,4 +265,17 @@ fn a_declared_migration_runs_in_the_published_image() {
     let heroku = ("app.json", r#"{"scripts": {"dokku": {"predeploy": "migrate"}}}"#);
     let text = project(&[PUBLISHED, heroku]).site();
     assert_has(&text, &["kind = \"job\"\nshape.image = \"acme/front\""]);
+}
+
+#[test]
+fn a_dockerfile_that_copies_the_result_of_another_build_is_named() {
+    let image = ("Dockerfile", "FROM a\nCOPY ./dist/shop-*.jar optional* /app/\nEXPOSE 80");
+    assert_site(&[image], &["it copies `dist`, which the project lacks"], &[]);
+    assert_site(&[image, ("dist/shop-1.jar", "")], &[], &["it copies"]);
+}
+
+#[test]
+fn a_path_above_the_context_is_read_as_docker_reads_it() {
+    let image = ("docker/Dockerfile", "FROM a\nCOPY ../Gemfile ../. ./\nEXPOSE 80");
+    assert_site(&[image, ("Gemfile", "")], &["context = \".\""], &["it copies"]);
 }
