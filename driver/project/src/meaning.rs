@@ -76,7 +76,8 @@ pub fn for_production(name: &str, value: &str, domains: &[String]) -> Option<Str
         return off.iter().find(|(on, _)| *on == value).map(|(_, off)| (*off).to_owned());
     }
     let is_sample = value.is_empty() || has_word(value, "localhost 127 example fly herokuapp");
-    if is_sample { own_address(name, value, domains) } else { None }
+    // The top-level domain `.test` is reserved for development.
+    if is_sample || ends_in(host(value), "test") { own_address(name, value, domains) } else { None }
 }
 
 /// The site's address, if the variable stands for that. It has the form of `sample`.

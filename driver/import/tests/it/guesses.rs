@@ -279,3 +279,15 @@ fn a_path_above_the_context_is_read_as_docker_reads_it() {
     let image = ("docker/Dockerfile", "FROM a\nCOPY ../Gemfile ../. ./\nEXPOSE 80");
     assert_site(&[image, ("Gemfile", "")], &["context = \".\""], &["it copies"]);
 }
+
+#[test]
+fn an_example_is_copied_only_for_an_env_file_that_compose_requires() {
+    let example = (".env.example", "SMTP_PORT=1025\nBASE_URL=https://laptop.test");
+    let required = ("compose.yaml", "services: {web: {build: ., env_file: .env}}");
+    let optional = "services: {web: {build: ., env_file: [{path: .env, required: false}]}}";
+    let address = "BASE_URL = \"https://shop.test\"";
+
+    assert_site(&[IMAGE, required, example], &["SMTP_PORT = ", address], &[]);
+    assert_site(&[IMAGE, ("compose.yaml", optional), example], &[address], &["SMTP_PORT = "]);
+    assert_site(&[IMAGE, required], &[".env: the Compose file needs this env file"], &[]);
+}

@@ -37,8 +37,13 @@ pub(super) fn inline_env_files(service: &mut Node, folder: &Folder, facts: &mut 
         let path = roles::path_in(item, &written.value_at(&[]));
         let is_missing = !folder.has(&path);
         let example = env_files::example_of(folder, &path).filter(|_| is_missing);
-        if let Some(example) = example {
-            facts.guess(example, check::INSTRUCTIONS, format!("its values stand in for {path}"));
+        // If Compose starts without the file, the example's values are likely for development.
+        let needs_values = is_missing && item.text_at(&["required"]) != "false";
+        match example {
+            Some(example) if needs_values => facts.guess(example, check::INSTRUCTIONS, format!("{path} is missing, so the site gets the values of this example")),
+            Some(example) => facts.guess(example, check::EXAMPLE, format!("{path} is optional, so the site runs without the settings of this example")),
+            None if needs_values => facts.warn(&path, "the Compose file needs this env file, which is missing and has no example; create it before you deploy"),
+            None => {}
         }
         if is_missing {
             item.put(&["path"], written.content);
@@ -49,7 +54,7 @@ pub(super) fn inline_env_files(service: &mut Node, folder: &Folder, facts: &mut 
         for (name, value) in env_files::values(folder, example.unwrap_or(&path)) {
             let is_needed = (meaning::has_password(&name, &value) && !private.contains_key(&name))
                 || meaning::for_production(&name, &value, &facts.domains).is_some()
-                || (is_missing && !value.is_empty());
+                || (needs_values && !value.is_empty());
             if is_needed && !seen.contains(&name) {
                 // An example makes no secret mandatory.
                 facts.samples.extend(is_missing.then(|| name.clone()));
