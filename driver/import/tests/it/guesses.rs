@@ -26,7 +26,7 @@ fn a_guess_is_a_comment_with_its_check_and_a_declaration_is_not() {
 
 #[test]
 fn volumes_of_compose_survive_whichever_file_builds() {
-    assert_site(&[IMAGE, PUBLISHED], &["store:/store", "shape.build", "is this project"], &[]);
+    assert_site(&[IMAGE, PUBLISHED], &["store:/store"], &[]);
     let text = project(&[IMAGE, PUBLISHED]).site_from(&["Dockerfile"]).unwrap();
     assert_has(&text, &["store:/store"]);
     assert_site(&[IMAGE, PUBLISHED, ("fly.toml", "app = 'a'")], &["store:/store"], &[]);
@@ -141,7 +141,7 @@ fn a_database_that_cannot_be_added_or_found_is_named() {
 fn only_a_container_trusts_the_gateway_from_any_address() {
     let trust = ["FORWARDED_ALLOW_IPS = \"*\""];
     assert_site(&[("Dockerfile", "FROM a\nCMD gunicorn -b :80 a")], &trust, &[]);
-    assert_site(&[IMAGE, PUBLISHED, ("requirements.txt", "")], &trust, &[]);
+    assert_site(&[IMAGE, PUBLISHED], &trust, &[]);
     assert_site(&[PROCFILE, ("requirements.txt", "")], &[], &trust);
 
     let exposed = "services: {web: {build: ., network_mode: host}}";
@@ -183,9 +183,9 @@ fn named_volumes_survive_beside_a_mount_of_the_code() {
 }
 
 #[test]
-fn a_named_compose_file_keeps_its_published_image() {
-    let text = project(&[IMAGE, PUBLISHED]).site_from(&["compose.yaml"]).unwrap();
-    assert_has(&text, &["runs the published image acme/front"]);
+fn a_published_image_is_not_replaced_by_the_dockerfile_beside_it() {
+    let wanted = ["runs the published image acme/front", "Dockerfile: not used"];
+    assert_site(&[IMAGE, PUBLISHED], &wanted, &["shape.build"]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use driver_project::{
     dockerfile::{Dockerfile, with_scripts},
     env_files::is_database_file,
     frameworks,
-    meaning::{DEVELOPMENT, base_name, ends_in, has_word, is_for_development, is_one_of},
+    meaning::{DEVELOPMENT, ends_in, has_word, is_for_development, is_one_of},
     platforms,
     yaml::{Content, Node},
 };
@@ -40,28 +40,6 @@ fn from_file_of(service: &Node, path: &str) -> String {
     "../".repeat(service.origin.base.components().count()) + path
 }
 
-fn set_build(service: &mut Node, file: &Dockerfile) {
-    service.put(&["build", "dockerfile"], file.name().map_or(Content::Null, Content::Text));
-    service.put(&["build", "target"], file.target.clone().map_or(Content::Null, Content::Text));
-}
-
-/// Builds `checkout` in place of the service's published image.
-pub(super) fn build_checkout(service: &mut Node, mut checkout: Dockerfile, facts: &mut Facts) {
-    let source = service.origin.path.display().to_string();
-    let image = base_name(&service.value_at(&["image"])).to_owned();
-    let check =
-        "to run that image, delete the cluster file and repeat this with --from and this file";
-    let guess = format!("the image {image} is this project, so the checkout is built in its place");
-    facts.guess(&source, check, guess);
-
-    if checkout.stages.iter().any(|stage| stage.name == image) {
-        checkout.target = Some(image);
-    }
-    service.retain(|entry| entry.key != "image");
-    service.put_text(&["build", "context"], from_file_of(service, &checkout.context));
-    set_build(service, &checkout);
-}
-
 /// Replaces a build, a command and modes for development.
 pub(super) fn use_production(node: &mut Node, folder: &Folder, facts: &mut Facts) {
     let source = node.origin.path.display().to_string();
@@ -72,7 +50,8 @@ pub(super) fn use_production(node: &mut Node, folder: &Folder, facts: &mut Facts
     facts.read_files.push(file.path.clone());
     if given.path != file.path || given.target != file.target {
         facts.guess(&file.path, check::BUILD, format!("it builds {name} for production"));
-        set_build(node, &file);
+        node.put(&["build", "dockerfile"], file.name().map_or(Content::Null, Content::Text));
+        node.put(&["build", "target"], file.target.clone().map_or(Content::Null, Content::Text));
     }
 
     let stage = file.stage();

@@ -166,16 +166,10 @@ impl Stack {
             facts.took(&folder.dir.join(file).display().to_string(), "the services");
         }
         facts.existing_data = facts.existing_data.take().or(self.existing_data(folder, target));
-        let checkout = Dockerfile::best(folder).into_iter().next();
-        let own = self.own(folder, checkout.as_ref());
 
         let root = &mut self.root;
         for node in root.children_of_mut("services") {
             credentials::inline_env_files(node, folder, facts);
-            // With --from, the file is deployed as it is.
-            if own.contains(&node.key) && !node.has("build") && facts.choices.from.is_empty() {
-                application::build_checkout(node, checkout.clone().unwrap_or_default(), facts);
-            }
             application::use_production(node, folder, facts);
         }
         credentials::fill_variables(root, folder, facts);
