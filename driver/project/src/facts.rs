@@ -111,8 +111,6 @@ pub struct Facts {
     pub data: Vec<String>,
     /// True if a file lists the volumes of the image, so that none is guessed.
     pub has_declared_data: bool,
-    /// True if a warning names data that has no volume.
-    pub has_unplaced_data: bool,
     /// The variables that name a database file, each with its value and that file.
     pub sqlite: BTreeMap<String, (String, String)>,
     pub env: BTreeMap<String, String>,

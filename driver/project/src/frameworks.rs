@@ -266,6 +266,5 @@ fn databases(dependencies: &Dependencies, facts: &mut Facts) {
         [Some(file), Some(_), _, None] => (file, "it has drivers for several databases, so none was added; choose one with `levelhead init --with postgres` or `mariadb`".to_owned()),
         _ => return,
     };
-    facts.has_unplaced_data = true;
     facts.warn(file, warning);
 }

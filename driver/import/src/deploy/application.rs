@@ -69,9 +69,6 @@ impl Application<'_> {
         }
         let mut env = Variables::new();
         let mounts = self.mounts(facts, &mut env);
-        if mounts.is_empty() && !is_static && !facts.has_server() && !facts.has_unplaced_data {
-            facts.guess(WEB, check::DATA, "it needs no volume");
-        }
 
         let env_files = Value::list([".env", &facts.secrets_file].map(Value::optional_file));
         let root = self.target.root(&names::valid(&names::of_directory(&self.folder.dir)));

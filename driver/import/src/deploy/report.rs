@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use driver_project::{
-    Facts, Folder, Secret, dockerfile, env_files,
+    Facts, Folder, Secret, WEB, check, dockerfile, env_files,
     meaning::{base_name, has_word, is_one_of},
     outcome::{Note, Rank},
 };
@@ -25,6 +25,11 @@ pub(super) fn of_site(mut imported: Imported, folder: &Folder, facts: &mut Facts
     if let Some((first, others)) = unused.split_first() {
         let message = [&["not used"], others].concat().join(", nor ");
         imported.notes.push(Note::general(Path::new(first), message));
+    }
+
+    // No file of a project says that its list of data is complete. A static site has no command.
+    if facts.is_image || facts.commands.iter().any(|(_, line)| !line.is_empty()) {
+        facts.guess(WEB, check::DATA, "it may write data that no file declares");
     }
 
     let mut imported = of_secrets(imported, folder, facts);

@@ -197,7 +197,7 @@ fn the_compose_file_beside_a_dockerfile_in_a_subfolder_counts() {
 #[test]
 fn signs_of_a_database_are_never_called_no_data() {
     let member = [IMAGE, ("Cargo.toml", "[workspace]"), ("crates/a/Cargo.toml", "rusqlite = '1'")];
-    let unwanted = ["needs no volume", "--with postgres"];
+    let unwanted = ["--with postgres"];
     assert_site(&member, &["can use SQLite"], &unwanted);
     assert_site(&[IMAGE, ("requirements.txt", "Flask-SQLAlchemy")], &["can use SQLite"], &unwanted);
 
@@ -290,4 +290,11 @@ fn an_example_is_copied_only_for_an_env_file_that_compose_requires() {
     assert_site(&[IMAGE, required, example], &["SMTP_PORT = ", address], &[]);
     assert_site(&[IMAGE, ("compose.yaml", optional), example], &[address], &["SMTP_PORT = "]);
     assert_site(&[IMAGE, required], &[".env: the Compose file needs this env file"], &[]);
+}
+
+#[test]
+fn a_site_with_a_database_server_may_have_other_data_and_a_static_one_has_none() {
+    let guess = ["it may write data that no file declares"];
+    assert_site(&[IMAGE, ("package.json", r#"{"dependencies": {"pg": "8"}}"#)], &guess, &[]);
+    assert_site(&[("index.html", "")], &[], &guess);
 }

@@ -365,7 +365,7 @@ fn workers_migrations_and_data_survive_the_usual_detours() {
     let program = ("Dockerfile", "FROM a\nEXPOSE 80\nENTRYPOINT [\"./boot\"]");
     assert_site(
         &[program, ("Procfile", "web: a\nworker: b")],
-        &["entrypoint = false\nboot.command = \"b\"", "it needs no volume; `up` lists"],
+        &["entrypoint = false\nboot.command = \"b\"", "that no file declares; `up` lists"],
         &["\"a\""],
     );
     assert_site(

@@ -3,7 +3,7 @@
 use driver_config::Inputs;
 use driver_project::{
     Basis::{Declared, Guessed},
-    Engine, Facts, Folder, Secret, check,
+    Engine, Facts, Folder, Secret,
     dockerfile::Dockerfile,
     env_files::{EXAMPLE, is_database_file},
     meaning::{DEVELOPMENT, PRODUCTION, base_name, ends_in, has_word, is_one_of},
@@ -142,7 +142,6 @@ impl Stack {
                     facts.add_data(Declared(file), path);
                 }
             } else if !paths.is_empty() && service.role == Role::Application {
-                facts.has_unplaced_data = true;
                 facts.warn(file, format!("{name} is left out, with its data in {}; to deploy it, delete the cluster file and repeat this with --from {file}", paths.join(" and ")));
             }
             if ends_in(name, WORKERS) {
@@ -183,11 +182,6 @@ impl Stack {
         keep_running(root, &front, folder);
         application::add_facts(root, &front, folder, facts);
         credentials::rewrite(root, folder, facts);
-        let mut mounts =
-            roles::services(root, folder).into_iter().flat_map(|service| service.mounts);
-        if mounts.all(|(source, _)| roles::is_code(&source)) && !facts.has_unplaced_data {
-            facts.guess(&self.files[0], check::DATA, "it needs no volume");
-        }
         if target.site.is_some_and(Site::has_hosts) {
             join_networks(root, facts);
         }
