@@ -35,9 +35,6 @@ pub(crate) fn read(folder: &Folder, scripts: &str, facts: &mut Facts) {
         }
     }
 
-    let domain = facts.domains.first().cloned().unwrap_or_default();
-    let is_closed =
-        |list: &str| list.starts_with('[') && !list.contains(['*', '(']) && !list.contains(&domain);
     for path in &files {
         frameworks::read_settings(folder, path, facts);
         for line in folder.statements(path).lines() {
@@ -52,7 +49,6 @@ pub(crate) fn read(folder: &Folder, scripts: &str, facts: &mut Facts) {
                 ("DEBUG", None) if value == "True" && production.is_none() => facts.warn(path, "`DEBUG = True` shows visitors your settings, and no variable turns it off; change it before you deploy"),
                 ("DEBUG", Some(variable)) if ends_in(variable, "debug") => facts.set_env(Guessed(path), variable, debug_off(value)),
                 ("SECRET_KEY", _) if value.starts_with(['"', '\'']) && production.is_none_or(|own| own == path) => facts.warn(path, "`SECRET_KEY` is public, and no variable replaces it; change it before you deploy"),
-                _ if name.trim() == "ALLOWED_HOSTS" && is_closed(value) && files.len() == 1 => facts.warn(path, "`ALLOWED_HOSTS` may lack your domain; add it, or Django answers with 400"),
                 _ if name == "MEDIA_ROOT" || is_database => facts.add_data(Guessed(path), last.rsplit(":///").next().unwrap_or(last)),
                 _ => {}
             }

@@ -214,11 +214,11 @@ fn every_url_of_the_site_in_an_example_gets_the_domain() {
 }
 
 #[test]
-fn django_is_warned_about_its_hosts_and_static_files() {
-    let settings =
-        ("a/settings.py", "if A:\n  ALLOWED_HOSTS = ['*']\nelse:\n  ALLOWED_HOSTS = ['a']");
-    let wanted = ["may lack your domain", "run `collectstatic`"];
-    assert_site(&[IMAGE, ("manage.py", ""), settings], &wanted, &[]);
+fn django_gets_its_hosts_without_a_warning_and_is_warned_about_static_files() {
+    let text = "ALLOWED_HOSTS = [domain]\nif A:\n  ALLOWED_HOSTS = getenv('ALLOWED_HOSTS', 'a')";
+    let files = [IMAGE, ("manage.py", ""), ("a/settings.py", text)];
+    let wanted = ["ALLOWED_HOSTS = \"shop.test\"", "run `collectstatic`"];
+    assert_site(&files, &wanted, &["may lack your domain"]);
 }
 
 #[test]

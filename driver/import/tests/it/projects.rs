@@ -383,7 +383,7 @@ fn workers_migrations_and_data_survive_the_usual_detours() {
     let settings =
         ("a/settings.py", "NAME = DIR / 'a.sqlite'\nHOST = env('DB_HOST')\nALLOWED_HOSTS = []");
     let files = [django, settings, ("requirements.txt", "psycopg"), ("Procfile", "web: a")];
-    assert_site(&files, &[":a.sqlite\"", "answers with 400", "DB_HOST ="], &[]);
+    assert_site(&files, &[":a.sqlite\"", "DB_HOST ="], &[]);
 }
 
 #[test]
