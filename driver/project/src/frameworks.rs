@@ -223,10 +223,6 @@ fn rails(folder: &Folder, facts: &mut Facts) {
     } else if folder.has("config/credentials.yml.enc") {
         facts.add_secret("RAILS_MASTER_KEY", Secret::Optional);
     }
-    if let (Some(sample), false) = (env_files::example_of(folder, DATABASES), folder.has(DATABASES))
-    {
-        facts.warn(sample, format!("Rails needs {DATABASES}; copy it there, add `!{DATABASES}` to .levelheadignore, delete the cluster file, and run `init` again"));
-    }
 
     let text = format!("\n{}", folder.statements(DATABASES));
     let production = text.split_once("\nproduction:").map_or("", |(_, rest)| rest);

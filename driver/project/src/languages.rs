@@ -5,14 +5,8 @@ use std::{collections::BTreeSet, path::Path};
 use shell_words::quote;
 
 use crate::{
-    Basis::Guessed,
-    Facts, Folder, WEB, check,
-    frameworks::Dependencies,
-    meaning::ends_in,
-    node::Package,
-    platforms::document,
-    python,
-    runtimes::{self, Declared, Runtime},
+    Basis::Guessed, Facts, Folder, WEB, check, frameworks::Dependencies, meaning::ends_in,
+    node::Package, platforms::document, python,
 };
 
 /// The manifests of the languages that run from their source. Node is last, as it often only builds assets.
@@ -85,13 +79,6 @@ pub fn read(folder: &Folder, facts: &mut Facts) -> Installers {
             names.ends_with("psycopg2") && dependencies.find("psycopg2-binary").is_some();
         if dependencies.find(names).is_some_and(|file| file != "package.json") && !is_built {
             found.add_packages(packages);
-        }
-    }
-
-    for Declared { runtime, wanted, source, .. } in runtimes::declared(&folder.dir) {
-        if runtime != Runtime::Python {
-            facts
-                .took(source, format!("{runtime} {wanted}, which `up` compares with the server's"));
         }
     }
 

@@ -7,7 +7,7 @@ use driver_project::{
     Basis::{Declared, Guessed},
     Engine, Facts, Folder, WEB, check,
     dockerfile::{self, Dockerfile, with_scripts},
-    env_files, frameworks, languages,
+    frameworks, languages,
     meaning::{self, has_word, is_one_of},
     outcome::{ImportError, Question, Result},
     platforms::{self, Platforms},
@@ -163,18 +163,13 @@ fn of_dockerfile(
     file.add_facts(facts);
     facts.set_port(Declared(&file.path), stage.declared_port());
     facts.set_port(Declared(platforms::KAMAL), folder.first(platforms::KAMAL).map(|_| 80));
-    let sample = env_files::values(folder, env_files::example_of(folder, ".env").unwrap_or(".env"));
-    let usual = stage.port().or(sample.get("PORT").and_then(|port| port.parse().ok()));
-    facts.set_port(Guessed(&file.path), usual.or(Some(PORT_DEFAULT)));
+    facts.set_port(Guessed(&file.path), stage.port().or(Some(PORT_DEFAULT)));
 
     let start = facts.command(WEB).unwrap_or(&stage.command).to_owned();
     let scripts = with_scripts(folder, &format!("{} {start}", stage.entrypoint));
     if !has_word(&scripts, "procfile foreman honcho overmind") && !platforms.exists() {
         let is_usable = stage.has_command() && !meaning::is_for_development(&start);
         read_procfile(folder, if is_usable { "web console" } else { "console" }, facts)?;
-    }
-    if !stage.has_command() && facts.command(WEB).is_none() && has_word(&stage.base, "node bun") {
-        facts.add_command(Guessed(&file.path), WEB, "npm start");
     }
     if meaning::is_for_development(facts.command(WEB).unwrap_or(&start)) {
         let message = "its command is for development; set `boot.command` before you deploy";

@@ -12,7 +12,7 @@ use reconciler_core::tree::CollectTree as _;
 use crate::Imported;
 
 /// The files of platforms, besides Dockerfiles and Compose files.
-const PLATFORM_FILES: &str = "Procfile app.json app.yaml fly.toml heroku.yml render.yaml railway.json railway.toml nixpacks.toml vercel.json netlify.toml captain-definition litefs.yml spec.yaml Aptfile .buildpacks Chart.yaml kustomization.yaml";
+const PLATFORM_FILES: &str = "Procfile app.yaml fly.toml heroku.yml render.yaml railway.json railway.toml nixpacks.toml vercel.json netlify.toml captain-definition litefs.yml spec.yaml Aptfile .buildpacks Chart.yaml kustomization.yaml";
 
 /// Adds the notes on a new file, and repeats its guesses at its top.
 pub(super) fn of_site(mut imported: Imported, folder: &Folder, facts: &mut Facts) -> Imported {

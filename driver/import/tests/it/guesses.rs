@@ -231,9 +231,9 @@ fn a_go_program_is_chosen_by_its_name() {
 }
 
 #[test]
-fn frameworks_get_their_own_commands_variables_and_versions() {
-    let next = r#"{"scripts": {"start": "next dev"}, "dependencies": {"next": "15"}, "engines": {"node": ">=24"}}"#;
-    assert_site(&[("package.json", next)], &["\"next start -H", "Node >=24, which"], &[]);
+fn frameworks_get_their_own_commands_and_variables() {
+    let next = r#"{"scripts": {"start": "next dev"}, "dependencies": {"next": "15"}}"#;
+    assert_site(&[("package.json", next)], &["\"next start -H"], &[]);
     assert_site(&[IMAGE, ("requirements.txt", "rq")], &["RQ_REDIS_URL = "], &[]);
 }
 
@@ -297,4 +297,9 @@ fn a_site_with_a_database_server_may_have_other_data_and_a_static_one_has_none()
     let guess = ["it may write data that no file declares"];
     assert_site(&[IMAGE, ("package.json", r#"{"dependencies": {"pg": "8"}}"#)], &guess, &[]);
     assert_site(&[("index.html", "")], &[], &guess);
+}
+
+#[test]
+fn a_file_of_translations_is_not_taken_for_that_of_heroku() {
+    assert_site(&[IMAGE, ("locales/de/app.json", "{}")], &[], &["not used"]);
 }
