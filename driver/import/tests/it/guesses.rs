@@ -303,3 +303,12 @@ fn a_site_with_a_database_server_may_have_other_data_and_a_static_one_has_none()
 fn a_file_of_translations_is_not_taken_for_that_of_heroku() {
     assert_site(&[IMAGE, ("locales/de/app.json", "{}")], &[], &["not used"]);
 }
+
+#[test]
+fn two_variables_with_one_default_get_the_password_of_the_store() {
+    let compose = "services:
+  web: {build: ., environment: {DB_PASS: '${DB_PASS:-same}', ADMIN_PASSWORD: '${FIRST:-same}'}}
+  db: {image: mariadb, environment: {MYSQL_PASSWORD: '${A:-same}', MYSQL_ROOT_PASSWORD: '${B:-same}'}}";
+    let wanted = ["DB_PASS = \"env:A\"", "ROOT_PASSWORD = \"env:B\"", "generated A, B, FIRST"];
+    assert_site(&[IMAGE, ("compose.yaml", compose)], &wanted, &["missing"]);
+}

@@ -97,7 +97,7 @@ pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
     for service in root.children_of_mut("services") {
         for entry in service.children_mut() {
             if is_one_of(&entry.key, "environment command entrypoint healthcheck") {
-                replace_in(entry, "", &replaced);
+                replace_in(entry, "", &replaced, facts);
             }
         }
         for entry in service.children_of_mut("environment") {
@@ -172,10 +172,10 @@ fn may_get(service: &Node, password: &str, facts: &Facts) -> bool {
 }
 
 /// Puts variables in place of the stores' passwords. `previous` is the word before `node` in a list.
-fn replace_in(node: &mut Node, previous: &str, replaced: &Replaced) {
+fn replace_in(node: &mut Node, previous: &str, replaced: &Replaced, facts: &Facts) {
     let mut before = String::new();
     for child in node.children_mut() {
-        replace_in(child, &before, replaced);
+        replace_in(child, &before, replaced, facts);
         before = format!(" {} ", child.text_at(&[]));
     }
     let value = node.value_at(&[]);
@@ -184,16 +184,20 @@ fn replace_in(node: &mut Node, previous: &str, replaced: &Replaced) {
         && !meaning::is_random(&node.key)
         && !has_word(&node.key, "admin superuser smtp mail api");
     let follows_flag = BEFORE_PASSWORD.iter().any(|start| previous.ends_with(start));
+    let template = node.origin.variables.peek(text);
+    let generated = template.as_variable().and_then(|variable| facts.secrets.get(&variable.name));
 
     for (public, name) in replaced {
         let Some(name) = name else { continue };
         let secret = reference(name);
+        // A client may have the store's password as the default of another variable.
+        let is_same = value == *public && generated != Some(&Secret::Random);
         // A variable may have a whole URL as its value.
         if text.starts_with('$') && Url::parse(&value).is_some_and(|url| url.password == public) {
             *text = value.replace('$', "$$");
         }
         let public = public.replace('$', "$$");
-        if *text == public && (is_password || follows_flag) {
+        if is_same && (is_password || follows_flag) {
             text.clone_from(&secret);
         }
         *text = text.replace(&format!("${{{name}:-{public}}}"), &secret);
