@@ -180,7 +180,10 @@ impl Facts {
             let rank = if check.is_some() { Rank::Guess } else { Rank::Difference };
             notes.push(Note::general(Path::new(file), all.join(", ") + &end).ranked(rank));
         }
-        [notes, self.warnings.clone()].concat()
+        notes.extend(self.warnings.iter().cloned());
+        // Several services may cause the same warning.
+        notes.dedup();
+        notes
     }
 
     pub fn set_port(&mut self, basis: Basis<'_>, port: Option<u16>) {

@@ -162,8 +162,8 @@ fn setting(file: &str, name: &str, value: &str, facts: &mut Facts) {
     if value.contains(COMPUTED) {
         return facts.warn(file, format!("{name} is computed by Ruby; set it in `boot.env`"));
     }
-    let is_foreign =
-        meaning::names_outside_resource(name, value) || meaning::has_word(value, "example");
+    let is_sample = meaning::has_word(name, "heroku") || meaning::has_word(value, "example");
+    let is_foreign = is_sample || meaning::names_outside_resource(name, value);
     match meaning::own_address(name, value, &facts.domains).filter(|_| value.contains('.')) {
         _ if env_files::read_variable(Declared(file), name, value, facts) => {}
         Some(own) => facts.set_env(Guessed(file), name, &own),

@@ -312,3 +312,20 @@ fn two_variables_with_one_default_get_the_password_of_the_store() {
     let wanted = ["DB_PASS = \"env:A\"", "ROOT_PASSWORD = \"env:B\"", "generated A, B, FIRST"];
     assert_site(&[IMAGE, ("compose.yaml", compose)], &wanted, &["missing"]);
 }
+
+#[test]
+fn a_worker_with_the_published_image_gets_the_variables_that_are_not_for_heroku() {
+    let compose =
+        "services: {web: {image: shop, ports: ['80']}, jobs: {image: shop}, b: {image: b}}";
+    let heroku = ("app.json", r#"{"env": {"ON_HEROKU": "true", "THEME": "dark"}}"#);
+    let text = project(&[("compose.yaml", compose), heroku]).site();
+    assert_eq!(text.matches("THEME = ").count(), 2, "{text}");
+    assert_has(&text, &["ON_HEROKU is left out"]);
+}
+
+#[test]
+fn a_warning_that_several_services_cause_is_given_once() {
+    let compose = "services: {web: {build: ., env_file: .env}, jobs: {build: ., env_file: .env}}";
+    let text = project(&[IMAGE, ("compose.yaml", compose)]).site();
+    assert_eq!(text.matches("needs this env file").count(), 1, "{text}");
+}

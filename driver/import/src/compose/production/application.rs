@@ -82,7 +82,7 @@ pub(super) fn use_production(node: &mut Node, folder: &Folder, facts: &mut Facts
     }
 }
 
-/// Gives the services that are built like the site's application what the project's other files say.
+/// Gives the services that have the image of the site's application what the project's other files say.
 pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: &mut Facts) {
     let source = root.origin.path.display().to_string();
     let all = roles::services(root, folder);
@@ -119,7 +119,7 @@ pub(super) fn add_facts(root: &mut Node, front: &Front, folder: &Folder, facts: 
 
     let path_of = |service: &Service| service.dockerfile.as_ref().map(|file| file.path.clone());
     for (node, service) in root.children_of_mut("services").iter_mut().zip(&all) {
-        if service.key == main.key || (service.has("build") && path_of(service) == path_of(main)) {
+        if path_of(service) == path_of(main) && (main.has("build") || service.image == main.image) {
             add_to(node, service, &stage.workdir, facts);
         }
     }
