@@ -184,7 +184,7 @@ impl<'a> Judge<'a> {
         if before.path() == item.path() {
             return item.is_open || (item.size() == 0 && before.size() >= TRIVIAL);
         }
-        self.may_be_save(before)
+        (self.may_be_save(before) || self.may_be_save(item))
             && (item.is_open || (is_recent && self.new_folder_of(item).is_some()))
     }
 

@@ -59,9 +59,9 @@ impl State {
         Self { items, from: at, until: at, ..Self::default() }
     }
 
-    /// The newest of its large files, or the numbered folder around that.
+    /// The newest of its large closed files, or the numbered folder around that.
     pub(crate) fn name(&self) -> Option<PathBuf> {
-        let data = || self.items.iter().filter(|item| item.is_data());
+        let data = || self.items.iter().filter(|item| item.is_data() && !item.is_open);
         let largest = data().map(Item::size).max()?;
         let large = data().filter(|item| item.size() >= largest / 2);
         let newest = large.max_by_key(|item| item.modified())?;

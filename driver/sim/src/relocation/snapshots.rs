@@ -130,7 +130,8 @@ impl Simulation {
     fn rewind(&mut self, clock_ahead_by: u64) {
         let Some(snapshot) = self.snapshot.clone().filter(|_| !self.is_behind) else { return };
         self.is_behind = self.copy.as_ref().is_some_and(|(copy, _)| {
-            copy.last_event.is_some_and(|event| !snapshot.events.contains(&event))
+            let was_given_up = snapshot.restored_at.is_some_and(|at| at > copy.made_at);
+            !was_given_up && copy.last_event.is_some_and(|event| !snapshot.events.contains(&event))
         });
         self.is_overruled = false;
         self.journal = snapshot;

@@ -226,6 +226,19 @@ fn mirror_deletes_only_once_a_newer_checkpoint_is_here() {
 }
 
 #[test]
+fn small_save_stays_while_a_much_larger_successor_is_open() {
+    let ends = Ends::new();
+    ends.save("a-0", "config.yaml model_100.pt");
+    ends.fetch(MIRROR);
+
+    fs::remove_file(ends.path("a-0/out/model_100.pt")).unwrap();
+    let open = File::create(ends.path("a-0/out/model_200.pt")).unwrap();
+    open.set_len(2_000_000).unwrap();
+    ends.fetch(MIRROR);
+    assert_eq!(ends.replacement(), "config.yaml model_100.pt");
+}
+
+#[test]
 fn open_log_comes_home_as_it_grows() {
     for name in ["metrics.csv", "events.out.tfevents.17.host", "output"] {
         let ends = Ends::new();

@@ -109,7 +109,8 @@ fn a_duplicate_of_a_running_server_starts_no_driver() {
 
     rig.snapshot(1);
     rig.restore_snapshot(3, 1);
-    let at_boot = "sed -n 's/^@reboot //p' crontab | sed 's,>/dev/null,,' | sh";
+    let at_boot =
+        "sed -n 's/^@reboot //p' crontab | sh; grep -rh duplicate .levelhead/drivers/*/state/logs";
     let output = rig.as_login(3, "true").args(["sh", "-c", at_boot]).output().unwrap();
     assert_has(&String::from_utf8_lossy(&output.stdout), &["which still runs"]);
     assert_eq!((ada.driver_pid(), ada.nodes()), (driver, nodes));
