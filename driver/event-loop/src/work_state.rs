@@ -44,7 +44,7 @@ pub struct WorkState {
 /// The next step for the process of a driver whose server comes from a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EarlyEnd {
-    /// It starts again, and so reads the journal and the secrets anew.
+    /// It restarts, and so reads the journal and the secrets again.
     Restart,
     /// It exits, and shows this reason.
     Refuse(String),
