@@ -81,9 +81,11 @@ fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
     let ours = record.job().map_or(&none, |job| &job.terms);
     // Another revision may write to another folder.
     let applies = wanted.revision == record.revision || ours.outputs.is_none();
-    // Its slot may belong to another trial by now.
+    // Its slot may belong to another trial by now. An attempt on a kept machine is never `New`.
+    let is_new =
+        matches!(record.stage, NodeStage::New) || (ours.values.is_empty() && !record.has_run());
     theirs.values = match desired.trial(&record.slot) {
-        Some(trial) if matches!(record.stage, NodeStage::New) => trial.values.clone(),
+        Some(trial) if is_new => trial.values.clone(),
         Some(_) | None => ours.values.clone(),
     };
     theirs.preemptions = preemptions(desired, wanted, &theirs);

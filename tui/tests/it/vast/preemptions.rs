@@ -8,7 +8,7 @@ use super::{
     experiments::{job, read},
     support::{Vast, machines, shows},
 };
-use crate::support::world::until_true;
+use crate::support::world::{World, until_true};
 
 #[test]
 fn job_that_saves_on_each_machine_outlasts_its_attempts_under_one_id() {
@@ -103,4 +103,26 @@ fn finished_trials_are_kept_through_edits_and_dropped_ones_hold_nothing() {
     world.expect(0, &["up", "--yes"]);
     assert_eq!(read(&world, "starts"), "512\n1024\n1\n2\n");
     assert_eq!(read(&world, "results/gpu-3/model"), "1\n");
+}
+
+#[test]
+fn trial_that_has_kept_its_machine_through_an_edit_resumes_after_a_preemption() {
+    let Some(vast) = Vast::start() else { return };
+    let mut world = vast.world();
+    let script = "echo had $(ls $1) >>$2/starts; cat version >$1/model; exec sleep 600";
+    let keys = job(&world, script) + "vast.interruptible = true\nat_once = 1\nmatrix.LR = [1]";
+    vast.write(&world, "", &keys);
+    let deploy = |world: &World, version| {
+        fs::write(world.dir().join("app/version"), version).unwrap();
+        world.expect(0, &["up", "--yes", "--detach"]);
+        until_true("its save is home", || read(world, "results/gpu-0/model") == version);
+    };
+    world.drive();
+    deploy(&world, "one");
+    deploy(&world, "two");
+    assert_eq!(vast.instances().len(), 1);
+
+    vast.order(&json!({"act": [vast.live()[0]["id"], "outbid"]}));
+    until_true("it starts again", || read(&world, "starts").lines().count() == 3);
+    assert_eq!(read(&world, "starts"), "had\nhad\nhad model\n");
 }
