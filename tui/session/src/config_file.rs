@@ -14,7 +14,7 @@ use driver_config::{
 use driver_sections::ProviderRegistry;
 use reconciler_core::{
     desired::ClusterShape,
-    id::{RunName, Uuid},
+    id::{GroupId, RunName, Uuid},
     limits,
 };
 use tui_text::command_hint::{CommandHints, quoted};
@@ -492,12 +492,16 @@ fn unset_note(live: &ClusterShape, inputs: &Inputs) -> Option<String> {
 
 fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
     let live = &live.without_expiry();
-    let (merged, file) =
-        (file.with_live_edits_of(live), file.with_scale_of(live).with_dropped_trials_of(live));
+    let (merged, file) = (file.with_live_edits_of(live), file.with_scale_of(live));
+    // A dropped trial stays as a stopped slot, which nobody has edited.
+    let is_edit = |(group, ..): &(GroupId, u32, u32)| {
+        !live.trials(group).iter().any(|trial| trial.is_dropped)
+    };
+
     let counts = driver_config::differs(&file.counts(), &merged.counts()).into_iter();
-    let counts = counts.map(|(group, _, live)| format!("{group} scaled to {live}"));
+    let counts = counts.filter(is_edit).map(|(group, _, live)| format!("{group} scaled to {live}"));
     let offs = driver_config::differs(&file.offs(), &merged.offs()).into_iter();
-    let offs = offs.map(|(group, _, live)| format!("{live} of {group} stopped"));
+    let offs = offs.filter(is_edit).map(|(group, _, live)| format!("{live} of {group} stopped"));
     let edits = counts.chain(offs).collect::<Vec<_>>().join(", ");
     (!edits.is_empty())
         .then(|| format!("note: keeping live edits ({edits}); `up --reset` undoes them"))
