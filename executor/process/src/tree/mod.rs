@@ -10,6 +10,6 @@ mod usage;
 
 pub(super) use executor_os::cgroup::Cgroup;
 pub(crate) use executor_os::quota::Quota;
-pub(super) use members::{Tree, kill_probes_in};
+pub(super) use members::{Member, Tree, kill_probes_in};
 pub(super) use process_table::ProcessTable;
 pub(super) use usage::usage;

@@ -8,6 +8,7 @@ use std::{
 };
 
 use executor_kit::{template::VolumePaths, volumes};
+use executor_os::{table::command_line, tag::Role};
 use executor_util::atomic_file;
 use executor_volume::{Lock, VolumeUser, backend::Part};
 use reconciler_model::{
@@ -25,7 +26,7 @@ use crate::{
         owners::owners,
     },
     os::identity::{Liveness, liveness},
-    tree::{ProcessTable, Tree},
+    tree::{Member, ProcessTable, Tree},
 };
 
 /// The file of a lease that says, for each of its volumes, whether it writes to it.
@@ -104,7 +105,7 @@ pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>,
         };
         let workload = dir.started()?.map(|it| liveness(&it.process, owner.attempt)).transpose()?;
         let running = matches!(workload, Some(Liveness::Running(_)))
-            || !Tree::new(&table, &dir, owner.attempt, None).members()?.is_empty();
+            || !Tree::new(&table, &dir, owner.attempt, None).members()?.iter().all(is_forward);
         if writes.is_none() && !running {
             tracing::debug!(
                 lease = dir.name(),
@@ -121,4 +122,11 @@ pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>,
         });
     }
     Ok(users)
+}
+
+/// A port forward outlives the workload, but opens no file of a volume.
+fn is_forward(member: &Member) -> bool {
+    let line = command_line(member.pid).unwrap_or_default();
+    let arguments = line.split(|byte| *byte == 0).skip(1).take(2);
+    member.role == Role::EXEC && arguments.eq(["on-node", "forward"].map(str::as_bytes))
 }

@@ -68,6 +68,22 @@ fn the_driver_finishes_a_restore_whose_command_was_killed() {
 }
 
 #[test]
+fn an_open_port_forward_is_no_writer() {
+    let mut world = World::new(&format!("[volume.data]\n{}", idlers(1)));
+    world.drive();
+    world.until_state("converged");
+    run(&world, 0, "volume snapshot data good");
+    let mut forward = world.spawn("port", &["port", "db-0", "6006", "--forward"]);
+    let said = world.dir().join("port.err");
+    until_true("it listens", || fs::read_to_string(&said).unwrap().contains("forwarding"));
+
+    world.expect(0, &RESTORE);
+    assert!(forward.try_wait().unwrap().is_none());
+    send(&forward, Signal::INT);
+    ended(&mut forward);
+}
+
+#[test]
 fn a_backup_on_request_runs_before_and_keeps_a_saved_plan_valid() {
     let backup = "schedule = '0 0 29 2 *', to = 'archives', before = ['sh', '-c', 'echo row >> {volume:data}/dump']";
     let world = World::new(&format!("[volume.data]\nbackup = {{ {backup} }}\n{}", idlers(1)));
