@@ -7,11 +7,22 @@ use driver_project::{
 };
 use reconciler_core::tree::CollectTree as _;
 
-/// The password is set at each start, because the data and its backups may have an earlier one.
+/// The password is set at each start, because the data and its backups may have an earlier one. New data
+/// is made in a folder of its own, so an interrupted first start is repeated.
 const POSTGRES: &str = r#"shape.image = "postgres:17"
 boot.command = ["sh", "-ec", '''
+cd "$PGDATA"
+if [ ! -e PG_VERSION ] && [ ! -d made ]; then
+  rm -rf new
+  PGDATA=$PGDATA/new docker-ensure-initdb.sh
+  mv new made
+fi
+if [ -d made ]; then
+  find made -mindepth 1 -maxdepth 1 -exec mv -t . {} +
+  rm -d made
+fi
 docker-ensure-initdb.sh
-version=$(cat "$PGDATA/PG_VERSION")
+version=$(cat PG_VERSION)
 if [ "$version" != "$PG_MAJOR" ]; then
   echo "error: this data needs shape.image = \"postgres:$version\"; to upgrade, dump it there and load the dump" >&2
   exit 1
@@ -61,7 +72,7 @@ if [ ! -d /var/lib/mysql/mysql ]; then
   exec docker-entrypoint.sh mariadbd
 fi
 password=$(printenv MARIADB_PASSWORD | sed "s/['\\]/&&/g")
-printf "ALTER USER %s IDENTIFIED BY '%s';\n" app "$password" root@localhost "$password" >/tmp/password.sql
+printf '%s;\n' 'CREATE DATABASE IF NOT EXISTS app' "GRANT ALL ON app.* TO app IDENTIFIED BY '$password'" "ALTER USER root@localhost IDENTIFIED BY '$password'" >/tmp/password.sql
 exec docker-entrypoint.sh mariadbd --init-file=/tmp/password.sql
 ''']
 boot.ports = { sql = 3306 }
