@@ -51,7 +51,7 @@ pub struct RestoreArgs {
     #[arg(long, conflicts_with = "source")]
     latest: bool,
     /// Restore nothing, and accept the content that came back with a server's snapshot.
-    #[arg(long, conflicts_with_all = ["source", "latest", "host", "slot", "stop", "step"])]
+    #[arg(long, conflicts_with_all = ["source", "latest", "host", "slot", "stop", "cancel", "dry_run", "confirm"])]
     keep_current: bool,
     /// Restore a lost volume on this host, and start its nodes there.
     #[arg(long, value_name = "HOST", conflicts_with = "slot")]
