@@ -52,8 +52,8 @@ impl From<ServerError> for Failure {
         let failure = Self::new(Exit::Unavailable, error.to_string());
         match error {
             ServerError::Login(_) => failure.hint(
-                "check that ssh logs in there; if that server is lost, set `[driver] host` to \
-                 another one and run `levelhead driver -d`",
+                "check that ssh logs in there; if it has a new address, change its `address` in \
+                 `hosts`; if that server is lost, set `[driver] host` to another one and run `levelhead driver -d`",
             ),
             ServerError::ConnectionLost { .. } => failure
                 .hint("`levelhead status` shows the current state; the command is safe to repeat"),
