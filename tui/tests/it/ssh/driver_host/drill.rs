@@ -137,8 +137,8 @@ impl Site {
         let command = step.split('`').find(|part| part.starts_with("levelhead ")).unwrap();
         let command = command
             .replace("postgres", "dumps")
-            .replace("web3.example.com", &Rig::address(lost))
-            .replace("web1.example.com", &Rig::address(self.database));
+            .replace("web3", &Rig::address(lost))
+            .replace("web1", &Rig::address(self.database));
         let yes = if number == 2 { "" } else { "--yes" };
         let output = self.checkout.shell(&format!("{command} {yes} 2>&1")).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout);

@@ -20,7 +20,7 @@ const INTERNET: Option<usize> = Some(4);
 /// Each page shows this counter, which is on the one host that does not reboot.
 const COUNTER: &str = r#"
 [volume.data]
-host = "web3.example.com"
+host = "web3"
 [service.db]
 [group.db]
 provider = "servers"
