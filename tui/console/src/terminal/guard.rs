@@ -127,6 +127,12 @@ impl Screen {
 
     /// Draws one frame, writing only the cells that changed.
     pub(crate) fn paint(&mut self, draw: impl FnOnce(&mut Frame<'_>)) -> io::Result<()> {
+        // A suspended console runs again before it learns of SIGCONT. A frame would then land on the
+        // shell's screen. `enter` has everything drawn again.
+        if !ACTIVE.load(Ordering::SeqCst) {
+            return Ok(());
+        }
+
         let syncs = SYNCS.load(Ordering::SeqCst);
         if syncs {
             queue!(io::stdout(), BeginSynchronizedUpdate)?;
