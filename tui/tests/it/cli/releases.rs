@@ -283,4 +283,14 @@ fn up_names_the_groups_that_started_before_their_secrets_changed() {
     assert!(said.contains(note) && said.contains("restart --rolling web --"), "{said}");
     world.expect(0, &["restart", "web", "--yes"]);
     assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
+
+    // The rollback starts a node after the file was written, but with the old value.
+    let good = read(&world, "cluster.toml");
+    put(&world, "vars", "SECRET_KEY=third-51c8");
+    world.write_raw(&good.replacen("sleep 600", "false", 1));
+    world.expect(72, &["up", "--yes"]);
+    world.write_raw(&good);
+    assert!(world.expect(0, &["up", "--yes"]).err.contains(note));
+    world.expect(0, &["restart", "--rolling", "web", "--yes"]);
+    assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
 }

@@ -2,9 +2,14 @@
 
 use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
-use driver_protocol::{NodeView, query};
+use driver_protocol::{NodeView, history::HistoryEntry, query};
 use executor_secret::variables::EnvReference;
-use reconciler_core::desired::{GroupKind, RunNodeGroupSpec, SecretRef};
+use reconciler_core::{
+    desired::{GroupKind, RunNodeGroupSpec, SecretRef},
+    id::GroupId,
+    release::Kind,
+    time::Timestamp,
+};
 use tui_session::{context::Context, output::print, remote_command};
 
 /// Names the services that were started before a file with their secrets was last written.
@@ -17,10 +22,14 @@ pub(crate) async fn note_old_secrets(context: &Context) {
         return;
     }
     let Ok(view) = context.query(query::Run).await else { return };
+    let history = context.query(query::History).await.unwrap_or_default();
+
     let (mut groups, mut files) = (Vec::new(), BTreeSet::new());
     for (group, (at, file)) in written {
+        let restored = restored_release(&history, group);
         let is_older = |node: &NodeView| {
-            node.slot.group == *group && node.ready && u128::from(node.since.as_millis()) < at
+            let read_at = restored.unwrap_or(node.since);
+            node.slot.group == *group && node.ready && u128::from(read_at.as_millis()) < at
         };
         if view.nodes.iter().any(is_older) {
             groups.push(group.as_str());
@@ -34,6 +43,20 @@ pub(crate) async fn note_old_secrets(context: &Context) {
             context.command(&format!("restart --rolling {}", groups.join(" ")))
         ));
     }
+}
+
+/// The time of the release to which the driver has returned `group`. Such a rollback starts nodes with
+/// the old values, so their own start says nothing.
+fn restored_release(history: &[HistoryEntry], group: &GroupId) -> Option<Timestamp> {
+    let (release, change) = history.iter().rev().find_map(|release| {
+        Some((release, release.groups.iter().find(|change| change.group == *group)?))
+    })?;
+    if release.kind != Kind::AutomaticRollback {
+        return None;
+    }
+
+    let restored = history.iter().find(|earlier| Some(earlier.number) == change.restores)?;
+    Some(restored.at)
 }
 
 /// The newest file with a secret of `group`, and its time in milliseconds.
