@@ -287,7 +287,7 @@ pub(crate) enum VariablesError {
     #[error("the run has no variables yet; they come with its first deploy by this version")]
     NotDeployed,
     #[error("this server lacks the newest version of the run's variables")]
-    Lost { by_hand: BTreeSet<String> },
+    Lost { by_hand: BTreeSet<String>, is_recovering: bool },
     #[error("the run has no change of `env` to undo")]
     NothingToUndo,
     #[error(transparent)]
@@ -304,9 +304,12 @@ impl From<VariablesError> for Failure {
         match error {
             VariablesError::NotDeployed => failure.hint("levelhead up -d"),
             VariablesError::NothingToUndo => failure.hint("set the earlier value with `levelhead env set NAME`"),
-            VariablesError::Lost { by_hand } => {
+            VariablesError::Lost { by_hand, is_recovering } => {
                 if !by_hand.is_empty() {
                     failure.details.push(format!("These came from `env set`: {}.", Vec::from_iter(by_hand).join(", ")));
+                }
+                if is_recovering {
+                    return failure.hint("run `levelhead driver -d --env-file FILE` with your export, or with a file that has the present values");
                 }
                 failure.hint("bring back the server that has them; or put the present values into your env file, as from an `env export`, and run `levelhead up -d --force`")
             }

@@ -36,4 +36,4 @@ pub use reconciler_placement::watched_machines;
 use reconciler_rules::reconcile;
 use reconciler_spec::desired;
 use reconciler_state::{observed, run_record};
-use reconciler_value::{id, redact, time, util};
+use reconciler_value::{hold, id, redact, time, util};

@@ -12,6 +12,7 @@ use crate::{
         GroupKind, ProbeKind, RunNodeGroupSpec,
         settings::releases::{Kind, Outcome, Refresh},
     },
+    hold::HoldCode,
     id::{GroupId, RevisionDigest},
     observed::{NodeRecord, ProbeVerdict, conditions::CRASHES_MAX},
     reconcile::{ErrorComparison, ErrorVerdict, serving_without_ssh},
@@ -117,6 +118,11 @@ impl Survey<'_> {
             if node.outage().is_some() || group.power.is_off(node.slot.index) {
                 return false;
             }
+            // Nor does one that could not be started, such as for a secret that its server has lost.
+            if node.hold.as_ref().is_some_and(|hold| hold.code == HoldCode::Refused) {
+                return false;
+            }
+
             let crashes = self.observed.conditions().crashes.get(&node.slot);
             let times = crashes.iter().filter(|known| known.revision == group.revision);
             let recent =

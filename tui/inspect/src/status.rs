@@ -265,7 +265,10 @@ fn warn_of_single_copies(context: &Context, has_copy: bool) {
             names.join(", "),
             context.command("env export FILE")
         )),
-        Some(Err(failure)) => print::note(format!("warning: {}", failure.message)),
+        Some(Err(failure)) => {
+            let hint = failure.hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+            print::note(context.hints.text(&format!("warning: {}{hint}", failure.message)));
+        }
         Some(Ok(_)) | None => {}
     }
 }

@@ -275,7 +275,8 @@ impl Checkout {
         if let (Purpose::Apply(flags), Some(by_hand)) = (purpose, &server.greeting.variables.lost)
             && !flags.force
         {
-            return Err(VariablesError::Lost { by_hand: by_hand.clone() }.into());
+            let is_recovering = server.greeting.lost_secrets.is_some();
+            return Err(VariablesError::Lost { by_hand: by_hand.clone(), is_recovering }.into());
         }
         self.front_end.open_on_server(self.run_of(server)?, purpose)
     }

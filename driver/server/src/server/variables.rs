@@ -10,6 +10,7 @@ use std::{
 
 use driver_config::{
     delivered::{self, OFFERED, SecretValues, VARIABLES},
+    fingerprints::Fingerprints,
     run_variables::{Change, Listed, StoredVariables, name_of},
 };
 use executor_secret::variables::{export_text, line_of};
@@ -131,7 +132,8 @@ pub(super) fn warn_of_unfinished(home: &Home) -> Outcome<Option<String>> {
 fn require(home: &Home) -> Outcome<KnownVariables> {
     let known = load(home, live_shape(home.state().dir()).as_deref())?;
     if let Some(by_hand) = known.lost {
-        return Err(VariablesError::Lost { by_hand }.into());
+        let is_recovering = home.state().dir().join(Fingerprints::FILE).exists();
+        return Err(VariablesError::Lost { by_hand, is_recovering }.into());
     }
     Ok(known)
 }

@@ -91,9 +91,15 @@ fn a_copy_that_is_reached_late_is_kept_and_a_rotated_secret_is_not_revived() {
         ada.expect(0, "levelhead events || true").out.contains("lacks secrets or variables")
     });
 
+    // The release is not at fault, so nothing advises a rollback.
+    until_true("the worker cannot start", || status(&ada).contains("effect.refused"));
+    let advice = status(&ada);
+    assert_has(&advice, &["driver -d --env-file FILE"]);
+    assert!(!advice.contains("rollback"), "{advice}");
+
     ada.expect(0, "levelhead driver -d --env-file ../export.env");
-    ada.expect(0, "levelhead restart worker --yes");
-    assert_eq!(keys().lines().last(), Some("current-key"));
+    ada.expect(0, "levelhead release worker --yes");
+    until_true("it has the current key", || keys().lines().last() == Some("current-key"));
 }
 
 #[test]
