@@ -105,6 +105,9 @@ pub(super) fn prepared(f: &mut NodeUpdate<'_>, resumed: &Resumed) {
     job.prepared_for = Some(session);
     job.fallback = resumed.fallback;
     job.resumed_from.clone_from(&resumed.save);
+    if resumed.fallback.is_some() {
+        job.newest_save.clone_from(&resumed.save);
+    }
     job.interruptions.alternatives = resumed.alternatives;
     job.interruptions.has_new_save = false;
     job.setback = None;

@@ -134,7 +134,7 @@ pub struct Saved {
 pub struct Fallback {
     /// `None` if it got no files.
     pub fetched_at: Option<Timestamp>,
-    /// True if a newer state was tried, or lacks a rank. Otherwise that one was unfinished.
+    /// True if a newer state was tried, or not every rank has it. Otherwise that one was unfinished.
     pub is_rejected: bool,
 }
 
@@ -404,7 +404,7 @@ impl fmt::Display for Fallback {
         let what =
             if self.fetched_at.is_some() { "resumes from an earlier state" } else { "starts over" };
         let why = if self.is_rejected {
-            "the job failed soon after it got the newest state, or that lacks a rank"
+            "the job failed soon after it got the newest state, or not every rank has that state"
         } else {
             "its last save looks unfinished"
         };
