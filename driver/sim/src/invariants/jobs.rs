@@ -68,7 +68,7 @@ pub(super) const INVARIANTS: [Invariant; 6] = [
     invariant(
         "trials-keep-slots",
         "jobs",
-        "while its code stays, each trial of a `matrix` has one slot, and always the same",
+        "while its code stays, each trial of a `matrix` has one slot, and always the same; an attempt knows its trial before it gets files",
         trials_keep_slots,
     ),
     invariant(
@@ -104,6 +104,8 @@ pub(super) const INVARIANTS: [Invariant; 6] = [
 ];
 
 fn trials_keep_slots(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    attempts_know_their_trial(sim, event)?;
+
     let Event::Written(written) = event else { return Ok(()) };
     let Some((old, row)) = written.shape.zip(written.commit.shape.as_ref()) else { return Ok(()) };
     let Some(job) = old.groups().find(|group| group.group.as_str() == TRAIN) else { return Ok(()) };
@@ -120,6 +122,19 @@ fn trials_keep_slots(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     unless(has_moved || after.len() < before.len() || distinct.len() < after.len(), || {
         format!("the trials {before:?} have become {after:?}")
     })
+}
+
+/// The values identify a trial's results, so an attempt without them would start from zero.
+fn attempts_know_their_trial(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Worked { effect: Effect::Chore(node, Chore::Prepare), .. } = event else {
+        return Ok(());
+    };
+    let slot = &node.request.slot;
+    let is_trial = sim.disk.shape().is_some_and(|row| row.shape.trial(slot).is_some());
+    let Some(job) = sim.disk.record(slot).and_then(|record| record.job()) else { return Ok(()) };
+
+    let is_unknown = job.terms.outputs.is_some() && job.terms.values.is_empty();
+    unless(is_trial && is_unknown, || format!("{slot} gets its files without its values"))
 }
 
 /// No scenario changes only the machine of the job, or asks to resume.
