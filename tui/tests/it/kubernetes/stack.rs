@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _};
 use serde_json::json;
 
 use super::support::{Cluster, POD, fetch, in_cluster, until_shown, world, write};
-use crate::support::world::{World, until, until_true};
+use crate::support::world::{World, node, until, until_true};
 
 const SECRET: &str = "s3cret-of-the-test";
 
@@ -131,7 +131,10 @@ fn commands_run_in_the_pod(world: &World) {
 
 /// The cluster has no metrics-server, so a custom resource serves the same API.
 fn usage_needs_the_metrics_api(cluster: &Cluster, world: &World) {
+    // The definition belongs to the whole cluster, so it outlasts a run of this test that has failed.
+    cluster.kubectl("delete crd pods.metrics.k8s.io --ignore-not-found");
     until_shown(world, &["top", "--json"], "install metrics-server");
+
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let api = json!({
         "apiVersion": "apiextensions.k8s.io/v1",
@@ -145,7 +148,10 @@ fn usage_needs_the_metrics_api(cluster: &Cluster, world: &World) {
         },
     });
     cluster.feed("create -f -", &api.to_string());
-    cluster.kubectl("wait --for=condition=Established crd/pods.metrics.k8s.io");
+    // `kubectl wait` fails while a definition has no conditions yet, and the API serves it later still.
+    let path = format!("/apis/metrics.k8s.io/v1beta1/namespaces/{}/pods", cluster.namespace);
+    until_true("the API is served", || cluster.succeeds(&format!("get --raw {path}")));
+
     let pod = &cluster.pod("web-0")["metadata"];
     let metrics = json!({
         "apiVersion": "metrics.k8s.io/v1beta1",
@@ -153,11 +159,13 @@ fn usage_needs_the_metrics_api(cluster: &Cluster, world: &World) {
         "metadata": {"name": pod["name"], "labels": pod["labels"]},
         "containers": [{"name": "node", "usage": {"cpu": "250000000n", "memory": "2048Ki"}}],
     });
-    let path = format!("/apis/metrics.k8s.io/v1beta1/namespaces/{}/pods", cluster.namespace);
     cluster.feed(&format!("create --raw {path} -f -"), &metrics.to_string());
-    let usage = world.json(&["top"]);
+    let usage = until("`top` has the usage", || {
+        let usage = world.json(&["top"]);
+        (node(&usage, "web-0")["memory_bytes"] == 2_097_152).then_some(usage)
+    });
     cluster.kubectl("delete crd pods.metrics.k8s.io");
-    let node = crate::support::world::node(&usage, "web-0");
-    assert_eq!(node["memory_bytes"], 2_097_152, "{usage}");
+
+    let node = node(&usage, "web-0");
     assert!((node["cpu_percent"].as_f64().unwrap() - 25.0).abs() < 0.5, "{usage}");
 }

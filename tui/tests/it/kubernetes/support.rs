@@ -79,10 +79,18 @@ fn enter(take_turn: fn(&File) -> std::io::Result<()>, test: impl FnOnce(&Cluster
         .arg(format!("KUBECONFIG={}", kubeconfig.display()))
         .arg(env::current_exe().unwrap());
     again.args(["--exact", thread::current().name().unwrap(), "--nocapture"]);
-    let status = again.env(NAMESPACE, &namespace).env("IMAGE", "localhost/bb:1").status().unwrap();
+    again.env(NAMESPACE, &namespace).env("IMAGE", "localhost/bb:1");
+    // A file, because a driver that the test leaves behind would keep a pipe open.
+    let errors = tempfile::NamedTempFile::new().unwrap();
+    let status = again.stderr(errors.reopen().unwrap()).status().unwrap();
     Cluster { namespace: namespace.clone() }
         .kubectl(&format!("delete --wait=false namespace {namespace}"));
-    assert!(status.success(), "the test failed inside the cluster");
+
+    // A summary of the tests shows only the last panic, so that repeats the first one.
+    let errors = String::from_utf8_lossy(&fs::read(errors.path()).unwrap()).into_owned();
+    eprint!("{errors}");
+    let cause = errors.split_once("panicked at ").map_or("", |(_, cause)| cause);
+    assert!(status.success(), "the test failed inside the cluster: {cause:.2000}");
 }
 
 /// Writes a file with the provider `k8s`. `rest` starts with its options.
@@ -122,6 +130,10 @@ impl Cluster {
     /// Runs `kubectl` as the administrator.
     pub(crate) fn kubectl(&self, words: &str) -> String {
         self.feed(words, "")
+    }
+
+    pub(crate) fn succeeds(&self, words: &str) -> bool {
+        self.admin(words).stdin(Stdio::null()).output().unwrap().status.success()
     }
 
     pub(crate) fn feed(&self, words: &str, input: &str) -> String {
