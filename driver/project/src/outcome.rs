@@ -115,14 +115,10 @@ impl ImportError {
 
 impl From<ReadError> for ImportError {
     fn from(error: ReadError) -> Self {
-        match &error {
-            ReadError::Io { source, .. } => Self::general(format!("{error}: {source}")),
-            ReadError::NotUtf8 { .. } | ReadError::Changed { .. } => {
-                Self { message: error.to_string(), hint: error.hint() }
-            }
-            ReadError::Link { .. } | ReadError::NotRegular { .. } | ReadError::TooLarge { .. } => {
-                Self::general(error.to_string())
-            }
+        // The reader's hint for a missing file is about a cluster file.
+        if let ReadError::Io { source, .. } = &error {
+            return Self::general(format!("{error}: {source}"));
         }
+        Self::hinted(error.to_string(), error.hint())
     }
 }

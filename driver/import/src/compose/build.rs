@@ -3,7 +3,6 @@
 use driver_config::BaseImages;
 use driver_project::{
     meaning::{is_credential, is_one_of},
-    outcome::Rank,
     template::{Template, Variable},
     yaml::{Node, Variables},
 };
@@ -200,11 +199,6 @@ impl<'a> Built<'a> {
             args = args.and(&entry.key, value);
         }
 
-        if !is_base && let Some(image) = self.service.node.peek("image") {
-            let text =
-                "the image is named after its id; `tag` in `shape.build` gives it this name too";
-            image.note_as(Rank::Harmless, text);
-        }
         let all = Value::with("context", self.context.clone())
             .and("dockerfile", self.node.setting_of("dockerfile"))
             .and("target", self.node.setting_of("target"))

@@ -86,12 +86,7 @@ fn healthcheck(check: &Node) -> Value {
     let command = match (kind.as_deref(), test) {
         (None, _) => test.first().map(argument).into(),
         (Some("CMD"), [_, words @ ..]) => Value::list(words.iter().map(argument)),
-        (Some("CMD-SHELL"), [_, script, ignored @ ..]) => {
-            for item in ignored {
-                item.skip("the shell runs only the first string after CMD-SHELL");
-            }
-            argument(script).into()
-        }
+        (Some("CMD-SHELL"), [_, script, ..]) => argument(script).into(),
         _ => {
             test[0].fail("`test` must be NONE, or CMD or CMD-SHELL followed by a command");
             Value::Absent

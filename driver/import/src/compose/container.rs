@@ -2,6 +2,7 @@
 
 use driver_project::{template::Template, yaml::Node};
 
+use super::merge::keep_last;
 use crate::document::{Table, Value};
 
 const MIB: u64 = 1 << 20;
@@ -21,10 +22,8 @@ pub(super) fn shape(service: &Node, table: &mut Table) {
         let value = if entry.is_null() { Template::default() } else { entry.template() };
         let is_plain = name.chars().all(|c| c.is_ascii_graphic() && c != '=');
         entry.accept();
-        if name.starts_with("levelhead") {
-            entry.skip("Levelhead sets the `levelhead*` labels itself");
-        } else if !(1..=255).contains(&name.len()) || !is_plain {
-            entry.skip("a label's name has 1 to 255 ASCII characters, without spaces or `=`");
+        if !(1..=255).contains(&name.len()) || !is_plain || name.starts_with("levelhead") {
+            entry.skip("a label's name has 1 to 255 ASCII characters, without spaces or `=`, and does not start with `levelhead`");
         } else if labels.iter().all(|(known, _)| *known != name) {
             labels.push((name, value));
         }
@@ -101,9 +100,6 @@ fn cpus(node: &Node) -> Option<Value> {
 
     node.must_be(number.is_some(), "a number");
     let rounded = format!("{:.3}", number?.max(0.001));
-    if rounded.parse().ok() != number {
-        node.note("rounded to three decimals");
-    }
     Some(Value::scalar(rounded.trim_end_matches('0').trim_end_matches('.')))
 }
 
@@ -139,9 +135,7 @@ fn gpus(service: &Node) -> Option<Value> {
     list.items();
     for word in ["driver", "capabilities"].iter().flat_map(|key| request.one_or_more(key)) {
         if !matches!(word.text(), "nvidia" | "gpu") {
-            word.skip(
-                "the engine's GPU driver is used, unless `gpu_driver` is set in [provider.docker]",
-            );
+            word.skip("the engine's GPU driver is used, unless [provider.docker] has `gpu_driver`");
         }
     }
     Some(Value::scalar(count.written()))
@@ -149,15 +143,11 @@ fn gpus(service: &Node) -> Option<Value> {
 
 /// A later device replaces an earlier one at the same path in the container.
 fn devices(service: &Node) -> Vec<String> {
-    fn target(device: &str) -> Option<&str> {
-        device.split(':').take(2).filter(|part| part.starts_with('/')).last()
-    }
-
-    let mut all: Vec<String> = Vec::new();
-    for device in service.items_of("devices").iter().filter_map(device) {
-        all.retain(|earlier| target(earlier).is_none() || target(earlier) != target(&device));
-        all.push(device);
-    }
+    let mut all: Vec<_> = service.items_of("devices").iter().filter_map(device).collect();
+    keep_last(&mut all, |device| {
+        let target = device.split(':').take(2).filter(|part| part.starts_with('/')).last();
+        target.unwrap_or(device).to_owned()
+    });
     all
 }
 

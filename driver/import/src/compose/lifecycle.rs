@@ -40,11 +40,8 @@ impl<'a> Dependencies<'a> {
             all.jobs.extend(after.keys().filter(|group| after[*group] == COMPLETED));
             all.after.insert(&service.group, Value::table(after));
 
-            let Some(mode) = node.get_at(&["deploy", "mode"]) else { continue };
-            if mode.fixed().ends_with("-job") {
+            if node.get_at(&["deploy", "mode"]).is_some_and(|mode| mode.fixed().ends_with("-job")) {
                 all.jobs.insert(&service.group);
-            } else if mode.fixed() != "replicated" {
-                mode.skip("it applies only to a swarm");
             }
         }
         all

@@ -33,7 +33,7 @@ pub(crate) fn listed_files(directory: &Path) -> Option<Vec<String>> {
 /// Returns the merged tree, in which each file is over those before it.
 pub(crate) fn load(files: &[PathBuf], directory: &Path, variables: Rc<Variables>) -> Result<Node> {
     let (first, more) = files.split_first().ok_or(ImportError::general("no file to import"))?;
-    let mut loader = Loader { directory, budget: Budget::default(), parsed: Vec::new() };
+    let mut loader = Loader { directory, budget: Budget::default() };
     // The paths of all files start at the folder of the first.
     let within = first.parent().and_then(|parent| parent.strip_prefix(directory).ok());
     let base = within.map(Path::to_owned).unwrap_or_default();
@@ -66,8 +66,6 @@ fn check(root: &Node) -> Result<()> {
 struct Loader<'a> {
     directory: &'a Path,
     budget: Budget,
-    /// The files that `extends` has named.
-    parsed: Vec<(PathBuf, Rc<Node>)>,
 }
 
 impl Loader<'_> {
@@ -167,7 +165,7 @@ impl Loader<'_> {
         root.origin.check()?;
 
         let other = extends.get("file").map(|path| self.extended_file(path)).transpose()?;
-        let root = other.as_deref().unwrap_or(root);
+        let root = other.as_ref().unwrap_or(root);
         let Some(parent) = root.peek_at(&["services", &name]) else {
             let file = root.origin.path.display();
             return Err(extends.error(format!("{file} has no service `{name}`")));
@@ -184,14 +182,8 @@ impl Loader<'_> {
         Ok(merged)
     }
 
-    fn extended_file(&mut self, path: &Node) -> Result<Rc<Node>> {
-        if let Some((_, root)) = self.parsed.iter().find(|(known, _)| *known == relative(path)) {
-            return Ok(Rc::clone(root));
-        }
-        let origin = Origin { base: folder_of(path), ..Origin::clone(&path.origin) };
-        let root = Rc::new(self.read(path, origin)?);
-        self.parsed.push((relative(path), Rc::clone(&root)));
-        Ok(root)
+    fn extended_file(&mut self, path: &Node) -> Result<Node> {
+        self.read(path, Origin { base: folder_of(path), ..Origin::clone(&path.origin) })
     }
 }
 

@@ -58,8 +58,7 @@ fn hosts_to_list(node: &mut Node) {
 fn list_to_map(node: &mut Node) {
     let Content::List(items) = &node.content else { return };
     let mut entries = Vec::new();
-    let mut seen = BTreeSet::new();
-    for item in items.iter().rev() {
+    for item in items {
         if !item.is_text() {
             let hint = "a colon and a space need quotes";
             item.fail(format!("an item of `{}` must be a string; {hint}", node.key));
@@ -71,14 +70,19 @@ fn list_to_map(node: &mut Node) {
             depth = (depth + usize::from(c == '{')).saturating_sub(usize::from(c == '}'));
             c == '=' && depth == 0
         });
-        let key = split.map_or(text, |(key, _)| key);
-        if seen.insert(key) {
-            let value = split.map_or(Content::Null, |(_, value)| Content::Text(value.to_owned()));
-            entries.push(item.sibling(key, value));
-        }
+        let value = split.map_or(Content::Null, |(_, value)| Content::Text(value.to_owned()));
+        entries.push(item.sibling(split.map_or(text, |(key, _)| key), value));
     }
-    entries.reverse();
+    keep_last(&mut entries, |entry| entry.key.clone());
     node.content = Content::Map(entries);
+}
+
+/// Keeps only the last of the items that have the same `key`.
+pub(super) fn keep_last<T>(all: &mut Vec<T>, key: impl Fn(&T) -> String) {
+    let mut seen = BTreeSet::new();
+    all.reverse();
+    all.retain(|item| seen.insert(key(item)));
+    all.reverse();
 }
 
 /// Merges `over` into `base`. `path` has the keys that lead to them from the top of the file.

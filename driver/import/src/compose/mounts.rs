@@ -10,7 +10,9 @@ use driver_config::parse::source;
 use driver_project::{meaning::is_one_of, outcome::Rank, template::Template, yaml::Node};
 
 use super::{
-    container, networks,
+    container,
+    merge::keep_last,
+    networks,
     project::{Project, Service},
 };
 use crate::{
@@ -77,7 +79,7 @@ pub(super) fn read<'a>(project: &'a Project<'a>) -> Vec<Mounts<'a>> {
                 mounts.grant(project, section, item);
             }
         }
-        keep_last_per_path(&mut mounts.list);
+        keep_last(&mut mounts.list, |mount| mount.path.written());
         all.push(mounts);
     }
     all
@@ -118,7 +120,6 @@ impl<'a> Mounts<'a> {
         } else if let Some(file) = file {
             self.secrets.insert(target, secret_file(project, &path, file));
         } else if let Some(content) = declared.get("content").filter(|_| !is_secret) {
-            item.note_as(Rank::Harmless, "its content is copied to `boot.configs`");
             self.configs.insert(target, content.template());
         } else if variable.is_empty() {
             declared.accept();
@@ -204,10 +205,7 @@ impl Volumes {
                 if !networks::write_external(volume, &self.name(key), &mut table) {
                     table.set("name", networks::volume_name(project, volume));
                 }
-                if let Some(driver) = volume.get("driver").filter(|driver| driver.text() != "local")
-                {
-                    driver.skip("create the volume with `docker`, then declare it with `external = true` and its `name`");
-                }
+                volume.accept_default("driver", "local");
             }
             tables.push(table.with("host", site.and_then(Site::first_host)));
         }
@@ -245,7 +243,7 @@ fn volumes_of<'a>(
                 shared.filter(|it| matches!(it.source, Source::Volume(_) | Source::Bind(_)));
             let is_read_only = text.ends_with(":ro");
             all.extend(shared.map(|it| Mount { read_only: it.read_only || is_read_only, ..it }));
-            keep_last_per_path(&mut all);
+            keep_last(&mut all, |mount| mount.path.written());
         }
     }
 
@@ -258,14 +256,6 @@ fn volumes_of<'a>(
     }
     known.insert(&service.group, all.clone());
     all
-}
-
-/// A later mount replaces an earlier one at the same path.
-fn keep_last_per_path(all: &mut Vec<Mount<'_>>) {
-    let mut seen = BTreeSet::new();
-    all.reverse();
-    all.retain(|mount| seen.insert(mount.path.written()));
-    all.reverse();
 }
 
 impl Mount<'_> {
@@ -324,11 +314,7 @@ fn long(item: &Node) -> Option<Mount<'_>> {
         "bind" => {
             if let Some(settings) = item.get("bind").map(Node::as_map) {
                 options.extend(["selinux", "propagation"].map(|key| settings.fixed_of(key)));
-                if settings.flag_of("create_host_path") == Some(false) {
-                    settings
-                        .require("create_host_path")
-                        .skip("a missing directory is always created");
-                }
+                settings.accept_default("create_host_path", "true");
             }
             bind(item.require("source").template(), item)
         }

@@ -47,9 +47,6 @@ impl<'a> Networks<'a> {
         let entries = node.entries_of("networks");
         let mut aliases = self.linked.remove(service.group.as_str()).unwrap_or_default();
         if let Some(mode) = self.mode(node).or_else(|| self.external_mode(entries)) {
-            if let Some(name) = node.get("container_name") {
-                name.skip("Levelhead names its containers, and this network has no aliases");
-            }
             if !aliases.is_empty() {
                 node.note(
                     "`links` to this service do not resolve, because its network has no aliases",
@@ -61,12 +58,7 @@ impl<'a> Networks<'a> {
         if node.key.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)) {
             aliases.insert(node.key.clone());
         }
-        if let Some(alias) = node.setting_of("container_name") {
-            aliases.insert(alias.written());
-            let message =
-                "peers still reach the container by this name, but `docker` shows another";
-            node.require("container_name").note_as(Rank::Harmless, message);
-        }
+        aliases.extend(node.setting_of("container_name").map(|alias| alias.written()));
         aliases.remove(&service.group);
 
         let usual = [node.sibling(DEFAULT, Content::Null)];
@@ -84,8 +76,6 @@ impl<'a> Networks<'a> {
             return Some(mode);
         }
         if let Some(Service { group, .. }) = network_owner(self.project, service) {
-            let message = format!("it is restarted whenever {group} is, to join the new network");
-            node.note_as(Rank::Harmless, message);
             return Some(format!("group:{group}"));
         }
 
@@ -225,9 +215,7 @@ fn settings(network: &Node, table: &mut Table) {
     }
 
     let Some(ipam) = network.get("ipam").map(Node::as_map) else { return };
-    if let Some(driver) = ipam.get("driver").filter(|driver| driver.text() != DEFAULT) {
-        driver.skip("create the network with `docker`, then declare it with `external = true` and its `name`");
-    }
+    ipam.accept_default("driver", DEFAULT);
     let mut has_subnet = false;
     for pool in ipam.items_of("config") {
         let subnet = pool.as_map().setting_of("subnet");

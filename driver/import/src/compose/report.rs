@@ -14,12 +14,12 @@ const ADVICE: [(&str, &str); 7] = [
     ("reservations.devices gpus", "set `shape.gpus` to the number of GPUs"),
     ("reservations.cpus reservations.memory", "the limits are `shape.memory` and `shape.cpus`"),
     ("post_start pre_stop", "use `policy.hooks`, whose commands run in a separate container"),
-    ("driver_opts enable_ipv6", "create it with `docker`, then declare it with `external = true`"),
+    ("driver driver_opts enable_ipv6", "create it with `docker`, and declare it `external = true`"),
     ("volume.subpath", "the whole volume is mounted; use a volume for each directory"),
 ];
 /// The keys whose loss changes nothing, such as those for a swarm.
 const HARMLESS: &str =
-    "expose attachable consistency deploy.placement deploy.endpoint_mode deploy.labels deploy.mode";
+    "expose attachable consistency deploy.placement deploy.endpoint_mode deploy.labels";
 
 /// Returns the notes in the order of the lines. A line that several services share is listed once.
 pub(super) fn notes(root: &Node) -> Vec<Note> {

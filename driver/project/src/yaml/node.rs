@@ -254,6 +254,11 @@ impl Node {
         self.children().iter().for_each(Self::accept);
     }
 
+    /// Marks the entry `key` as used if it only states the `default`. Any other value is reported.
+    pub fn accept_default(&self, key: &str, default: &str) {
+        self.get(key).filter(|entry| entry.text_at(&[]) == default).inspect(|entry| entry.accept());
+    }
+
     /// Tells the user something about this node.
     pub fn note(&self, message: impl Into<String>) {
         self.note_as(Rank::Difference, message);
