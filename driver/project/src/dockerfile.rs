@@ -181,16 +181,6 @@ impl Dockerfile {
         })
     }
 
-    /// A file or folder that it copies and the project lacks, such as a program that CI builds first.
-    pub fn missing_input(&self, folder: &Folder) -> Option<String> {
-        let copied = self.stage().copied;
-        let tops = copied.iter().filter_map(|path| path.trim_start_matches("./").split('/').next());
-
-        // A pattern may match nothing. Variables, URLs and here-documents are not checked either.
-        let mut names = tops.filter(|name| !name.contains(['*', '?', '[', '$', ':', '<']));
-        names.find(|name| !folder.has(&format!("{}/{name}", self.context))).map(str::to_owned)
-    }
-
     /// Its path from its context, unless it has the usual name.
     pub fn name(&self) -> Option<String> {
         let name = self.path.strip_prefix(&format!("{}/", self.context)).unwrap_or(&self.path);
@@ -205,9 +195,6 @@ impl Dockerfile {
         }
 
         for (name, value) in stage.env.iter().filter(|(_, value)| !value.is_empty()) {
-            if meaning::ends_in(name, "ipv6") {
-                facts.warn(&self.path, format!("it sets {name}, but containers reach each other over IPv4; remove that line"));
-            }
             if meaning::is_random(name)
                 || env_files::is_database_file(value)
                 || meaning::for_production(name, value, &facts.domains).is_some()

@@ -138,8 +138,6 @@ impl Package {
             facts.add_command(Guessed(MANIFEST), RELEASE, &format!("{manager} run {name}"));
         } else if folder.has("prisma/migrations") {
             facts.add_command(Guessed("prisma/migrations"), RELEASE, "prisma migrate deploy");
-        } else if self.script("db:push").is_some() {
-            facts.warn(MANIFEST, format!("`db:push` can drop columns, so no deploy runs it; create the tables with `levelhead run web -- {manager} run db:push`"));
         }
     }
 

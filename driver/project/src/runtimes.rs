@@ -5,9 +5,6 @@
 
 use std::{fmt, fs, path::Path};
 
-/// Node's long-term releases by name, from version 14. Every second version is one.
-const NODE_LTS: [&str; 6] = ["fermium", "gallium", "hydrogen", "iron", "jod", "krypton"];
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Runtime {
     Python,
@@ -95,11 +92,6 @@ fn string_at(document: &serde_json::Value, pointer: &str) -> Option<String> {
 fn pinned(text: &str) -> Option<String> {
     let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.starts_with('#'));
     let word = lines.flat_map(str::split_whitespace).next()?;
-
-    if let Some(name) = word.strip_prefix("lts/") {
-        let index = NODE_LTS.iter().position(|known| known.eq_ignore_ascii_case(name))?;
-        return Some((14 + 2 * index).to_string());
-    }
     let bare = ["python-", "ruby-", "v"].iter().find_map(|prefix| word.strip_prefix(prefix));
     Some(bare.unwrap_or(word).to_owned())
 }
@@ -238,7 +230,6 @@ mod tests {
             ("pyproject.toml", &poetry("^3.10"), "3.10", "3.13.5", "3.9.2"),
             ("pyproject.toml", &poetry("~3.10"), "3.10", "3.10.5", "3.11.2"),
             (".nvmrc", "v20.11.0\n", "20.11.0", "v20.19.2", "v18.19.0"),
-            (".nvmrc", "lts/jod", "22", "22.1.0", "20.19.2"),
             (".node-version", "22", "22", "22.1.0", "24.0.0"),
             ("package.json", &engines("^18.17 || >=22.12.0"), "22.12.0", "18.19.0", "20.19.2"),
             ("package.json", &engines("20.x"), "20", "20.19.2", "22.0.0"),

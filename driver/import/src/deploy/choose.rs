@@ -57,9 +57,6 @@ pub(crate) fn start(
     if let Ok(Some(stack)) = Stack::find(folder, inputs) {
         stack.add_facts(folder, image.as_ref(), facts);
     }
-    if let Some(path) = image.as_ref().and_then(|file| file.missing_input(folder)) {
-        facts.warn(first, format!("it copies `{path}`, which the project lacks; create that before each deploy, or write a Dockerfile that builds it"));
-    }
 
     let source = if is_folder { first } else { Folder::parent(first) };
     let part = &folder.inside(image.as_ref().map_or(source, Dockerfile::application));

@@ -3,8 +3,7 @@
 use driver_project::{
     Choices, Engine, Facts, Folder, Secret,
     env_files::{Values, is_database_file},
-    frameworks,
-    meaning::{self, has_word, is_one_of},
+    frameworks, meaning,
     outcome::{ImportError, Result},
 };
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike};
@@ -19,7 +18,6 @@ use crate::{
 const CHAIN_MAX: usize = 8;
 /// The keys that give a group the project's code.
 const CODE: &str = "boot.source shape.build";
-const SERVERS: &str = "postgres postgres.sh mariadbd mysqld redis-server valkey-server";
 
 /// The existing file `text` with the databases `with`. `secrets_file` gets their passwords.
 pub fn add_databases(
@@ -176,14 +174,12 @@ impl File {
         others().filter(|it| !any_has_code || self.has_any(it, CODE)).map(str::to_owned).collect()
     }
 
+    /// A group without an image, such as one that runs PostgreSQL's package, is judged by its name.
     fn engine_of(&self, group: &str) -> Option<Engine> {
-        if let Some(image) = self.text_of(group, "shape.image") {
-            return Engine::named(meaning::base_name(image));
+        match self.text_of(group, "shape.image") {
+            Some(image) => Engine::named(meaning::base_name(image)),
+            None => Engine::named(group).filter(|engine| engine.name() == group),
         }
-        let command = self.of_group(group, "boot.command")?.to_string();
-        let has_data = self.has_any(group, "boot.volumes") || has_word(&command, "data server");
-        let mut words = command.split([' ', '/', '"', '\'']);
-        Engine::named(words.find(|it| has_data && is_one_of(it, SERVERS))?.trim_end_matches('d'))
     }
 
     /// True if the group has one of the space-separated dotted `keys`.

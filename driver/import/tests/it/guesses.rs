@@ -268,16 +268,9 @@ fn a_declared_migration_runs_in_the_published_image() {
 }
 
 #[test]
-fn a_dockerfile_that_copies_the_result_of_another_build_is_named() {
-    let image = ("Dockerfile", "FROM a\nCOPY ./dist/shop-*.jar optional* /app/\nEXPOSE 80");
-    assert_site(&[image], &["it copies `dist`, which the project lacks"], &[]);
-    assert_site(&[image, ("dist/shop-1.jar", "")], &[], &["it copies"]);
-}
-
-#[test]
 fn a_path_above_the_context_is_read_as_docker_reads_it() {
     let image = ("docker/Dockerfile", "FROM a\nCOPY ../Gemfile ../. ./\nEXPOSE 80");
-    assert_site(&[image, ("Gemfile", "")], &["context = \".\""], &["it copies"]);
+    assert_site(&[image, ("Gemfile", "")], &["context = \".\""], &[]);
 }
 
 #[test]
