@@ -2,6 +2,7 @@
 
 use driver_config::parse::command_line;
 use driver_project::{
+    RELEASE, WEB,
     meaning::{base_name, is_one_of, is_usable},
     shell::variables,
     template::Template,
@@ -51,11 +52,13 @@ fn is_plain(line: &str) -> bool {
     !line.contains(['$', '?', '[', '!']) && command_line::split(line, false).is_ok()
 }
 
-/// True if the main process is a shell, or starts one, which would not pass a signal on.
-pub(crate) fn is_wrapped(line: &str) -> bool {
+/// The value of `boot.stop_target`. A worker's pool finishes its tasks only if the parent alone gets
+/// the signal. A main process that is a shell, or starts one, would not pass that signal on.
+pub(crate) fn stop_target(name: &str, line: &str) -> Option<&'static str> {
     let mut words = line.split_whitespace();
     let program = base_name(words.next().unwrap_or_default());
     let is_shell = is_one_of(program, "sh bash dash zsh")
         && words.next().is_some_and(|flag| flag.starts_with('-') && flag.contains('c'));
-    program != "exec" && (!is_plain(line) || is_shell || is_one_of(program, "npm npx pnpm yarn"))
+    let is_direct = is_plain(line) && !is_shell && !is_one_of(program, "npm npx pnpm yarn");
+    (name != WEB && name != RELEASE && (is_direct || program == "exec")).then_some("main")
 }

@@ -17,7 +17,7 @@ use crate::{
     compose::{self, backing},
     deploy, dockerfile, names,
     procfile::{Procfile, Use},
-    site::Target,
+    site::{Front, Target},
 };
 
 const DOCKERFILE: &str = "Dockerfile";
@@ -135,7 +135,7 @@ fn combine(source: &Source, dir: &Path, target: Target<'_>, inputs: &Inputs) -> 
         compose::load(&containers, dir, Variables::read(dir, inputs)?).and_then(|mut root| {
             split = backing::split(&mut root, dir, target, &names);
             let is_empty = root.children_of("services").is_empty();
-            (!is_empty).then(|| compose::write(&root, dir, target)).transpose()
+            (!is_empty).then(|| compose::write(&root, dir, target, &Front::default())).transpose()
         });
     let mut imported = match converted {
         Err(error) if is_dev => return alone(&format!("it cannot be read: {error}")),
@@ -179,7 +179,9 @@ pub fn import_for(files: &[PathBuf], inputs: &Inputs, target: Target<'_>) -> Res
                 format!("{} is a Procfile, which cannot be merged", source.path.display());
             return Err(ImportError::general(message));
         }
-        None => compose::write(&compose::load(files, dir, variables)?, dir, target)?,
+        None => {
+            compose::write(&compose::load(files, dir, variables)?, dir, target, &Front::default())?
+        }
     };
     if let Some(unread) = override_of(first).filter(|_| files.len() == 1) {
         let message = "not imported; to merge it, name it after the first file";

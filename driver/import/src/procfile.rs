@@ -145,10 +145,7 @@ impl<'a> Procfile<'a> {
         }
 
         table.set("boot.command", command::wrapped(line, &self.command(name, line)));
-        // A worker's pool finishes its tasks only if the parent alone gets the signal.
-        if name != WEB && name != RELEASE && !command::is_wrapped(line) {
-            table.set("boot.stop_target", "main");
-        }
+        table.set("boot.stop_target", command::stop_target(name, line));
         if name == WEB {
             let fixed = port.map(|port| Value::with("http", format!("${{PORT:-{port}}}")));
             table.set("boot.ports", fixed.unwrap_or(Value::list(["http"])));

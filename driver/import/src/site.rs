@@ -70,7 +70,6 @@ pub struct Site {
     pub choices: Choices,
     /// The env file for generated secrets.
     pub secrets_file: String,
-    pub(crate) front: Front,
 }
 
 impl Site {
@@ -102,13 +101,8 @@ impl Site {
             let hint = "write only the name, as in --domain shop.example.com";
             return Err(ImportError::hinted(format!("{bad:?} is not a domain name"), hint));
         }
-        let front = Front::default();
         let secrets_file = "cluster.env".to_owned();
-        Ok(Self { uuid, hosts, domains, choices: Choices::default(), secrets_file, front })
-    }
-
-    pub(super) fn with_front(&self, front: Front) -> Self {
-        Self { front, ..self.clone() }
+        Ok(Self { uuid, hosts, domains, choices: Choices::default(), secrets_file })
     }
 
     pub(super) fn has_hosts(&self) -> bool {

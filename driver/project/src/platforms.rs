@@ -10,7 +10,7 @@ use crate::{
     Basis::{Declared, Guessed},
     Engine, Facts, Folder, RELEASE, Secret, WEB, env_files,
     meaning::{self, is_one_of},
-    yaml::{self, Budget, Node, Origin},
+    yaml::{self, Node, Origin},
 };
 
 pub const KAMAL: &str = "config/deploy.yml";
@@ -209,7 +209,7 @@ fn tree(folder: &Folder, file: &str, facts: &mut Facts) -> Node {
     let json = (file != KAMAL).then(|| document(folder, file, facts).to_string());
     let text = json.unwrap_or_else(|| without_ruby(&folder.text(file)));
     let origin = Rc::new(Origin { path: file.into(), ..Origin::default() });
-    let documents = yaml::parse(&text, &origin, &mut Budget::default());
+    let documents = yaml::parse(&text, &origin);
     documents.unwrap_or_else(|error| unreadable(file, error, facts)).pop().unwrap_or_default()
 }
 

@@ -189,10 +189,6 @@ impl Template {
         })
     }
 
-    pub fn starts_with_variable(&self) -> bool {
-        self.masked.starts_with(MARK)
-    }
-
     /// Changes the literal text. `edit` must keep every other character in order.
     #[must_use]
     pub fn edit(&self, edit: impl FnOnce(&str) -> String) -> Self {

@@ -7,6 +7,7 @@ use driver_project::{
     yaml::{Node, Variables},
 };
 use driver_sections::Build;
+use reconciler_core::tree::CollectTree as _;
 
 use super::project::{Project, Service};
 use crate::document::{Table, Value};
@@ -157,18 +158,9 @@ impl<'a> Built<'a> {
         if !is_remote(&context.value()) {
             context = node.peek("context").unwrap_or(node).rebased(&context);
         }
-        let text = |key| Some(node.setting_of(key)?.value()).filter(|value| !value.is_empty());
-        let mut settings = Build { context: context.value(), ..Build::default() };
-        settings.dockerfile = text("dockerfile");
-        settings.target = text("target");
-        for entry in node.entries_of("args") {
-            let given = (!entry.is_null()).then(|| entry.template().value());
-            let value = given.or(project.variables.get(&entry.key).as_deref().map(str::to_owned));
-            settings.args.extend(value.map(|value| (entry.key.clone(), value)));
-        }
-
-        let uses = match text("dockerfile_inline") {
-            Some(inline) => BaseImages::in_text(&inline, &settings),
+        let settings = settings(node);
+        let uses = match node.setting_of("dockerfile_inline") {
+            Some(inline) => BaseImages::in_text(&inline.value(), &settings),
             None => BaseImages::of(&settings, project.directory),
         };
         Some(Self { service, node, context, settings, uses, name, bases: Vec::new(), shape: None })
@@ -267,6 +259,17 @@ impl<'a> Built<'a> {
         }
         words.push(word(&context));
     }
+}
+
+/// The key `build` with the current values of its variables, and its non-empty arguments. Nothing is marked.
+pub(super) fn settings(build: &Node) -> Build {
+    let given = |key| Some(build.value_at(&[key])).filter(|text| !text.is_empty());
+    let context = build.peek("context").unwrap_or(build).path(&build.value_at(&["context"]));
+    let entries = build.children_of("args").iter();
+    let args = entries.map(|entry| (entry.key.clone(), entry.peek_assigned().value()));
+    let args = args.filter(|(_, value)| !value.is_empty()).collect_tree();
+    let dockerfile = given("dockerfile");
+    Build { context, dockerfile, target: given("target"), args, ..Build::default() }
 }
 
 /// `NAME=VALUE` for an argument or a label.

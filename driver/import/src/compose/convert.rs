@@ -15,12 +15,17 @@ use crate::{
     Imported,
     document::{self, Table, Value},
     names,
-    site::Target,
+    site::{Front, Target},
 };
 
-pub(crate) fn write(root: &Node, directory: &Path, target: Target<'_>) -> Result<Imported> {
+/// `front` is empty unless the target is a site.
+pub(crate) fn write(
+    root: &Node,
+    directory: &Path,
+    target: Target<'_>,
+    front: &Front,
+) -> Result<Imported> {
     let site = target.site;
-    let front = site.map(|site| site.front.clone()).unwrap_or_default();
     let remote = site.filter(|site| site.has_hosts());
     let project = &Project::read(root, directory, target);
     let mut dependencies = lifecycle::Dependencies::read(project);
@@ -82,7 +87,7 @@ pub(crate) fn write(root: &Node, directory: &Path, target: Target<'_>) -> Result
     }
 
     let mut resources = site.map(|site| site.tables(&[].into(), true)).unwrap_or_default();
-    resources.extend(volumes.tables(project));
+    resources.extend(volumes.tables(project, front));
     resources.extend(networks.tables());
     let web = front.service.as_ref().and_then(|name| project.find(name));
     groups.extend(site.zip(web).map(|(site, web)| site.service(&web.group, None)));

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     document::{Table, Value},
     names,
-    site::Site,
+    site::{Front, Site},
 };
 
 /// The longest chain of `volumes_from`.
@@ -193,11 +193,10 @@ impl Volumes {
     }
 
     /// The `[volume]` tables of the volumes in use.
-    pub(super) fn tables(&self, project: &Project<'_>) -> Vec<Table> {
-        let site = project.target.site;
+    pub(super) fn tables(&self, project: &Project<'_>, front: &Front) -> Vec<Table> {
         let mut tables = Vec::new();
         for (key, writers) in &self.writers {
-            let builder = site.and_then(|site| project.find(site.front.built_volumes.get(key)?));
+            let builder = front.built_volumes.get(key).and_then(|name| project.find(name));
             let mut table = Table::new("volume", &self.name(key));
             table.set("access", (*writers > 1).then_some("shared"));
             table.set("files_from", builder.map(|service| &service.group));
@@ -207,7 +206,7 @@ impl Volumes {
                 }
                 volume.accept_default("driver", "local");
             }
-            tables.push(table.with("host", site.and_then(Site::first_host)));
+            tables.push(table.with("host", project.target.site.and_then(Site::first_host)));
         }
         tables
     }
@@ -368,7 +367,7 @@ fn bind(mut source: Template, node: &Node) -> Source {
         node.note(format!("{name} is empty, so `{}` is now its default{instead}", default(&name)));
     }
     let source = node.rebased(&source);
-    let is_marked = source.starts_with_variable()
+    let is_marked = source.written().starts_with("${")
         || source.value().starts_with(['/', '~'])
         || [".", ".."].contains(&source.value().split('/').next().unwrap_or_default());
     Source::Bind(if is_marked { source } else { source.edit(|path| format!("./{path}")) })

@@ -252,10 +252,7 @@ impl Application<'_> {
         if name == WEB && has_word(&scripts, "gunicorn") && !has_address {
             group.set("boot.env.GUNICORN_CMD_ARGS", "--bind=127.0.0.1:{port}");
         }
-        // A worker's pool finishes its tasks only if the parent alone gets the signal.
-        if name != WEB && name != RELEASE && !command::is_wrapped(line) {
-            group.set("boot.stop_target", "main");
-        }
+        group.set("boot.stop_target", command::stop_target(name, line));
     }
 }
 

@@ -8,6 +8,6 @@ mod parse;
 mod scalar;
 mod variables;
 
-pub use node::{Budget, Content, Merge, Node, Origin};
+pub use node::{Content, Merge, Node, Origin};
 pub use parse::parse;
 pub use variables::{PROJECT_NAME, Variables};

@@ -10,7 +10,7 @@ use std::{
 use super::Variables;
 use crate::outcome::{ImportError, Rank, Result};
 
-/// The most that all files may hold once aliases and `extends` are expanded.
+/// The most that all files may hold once aliases, `extends` and variables are expanded.
 const EXPANDED_BYTES_MAX: usize = 8 << 20;
 /// What a value counts for besides its text.
 const NODE_BYTES: usize = 32;
@@ -306,19 +306,21 @@ impl Node {
         let inner: usize = self.children().iter().map(Self::bytes).sum();
         NODE_BYTES + self.key.len() + self.text_at(&[]).len() + inner
     }
-}
 
-/// Limits how much the input may expand, which stops alias bombs.
-#[derive(Debug, Default)]
-pub struct Budget {
-    spent: usize,
-}
+    /// Copies `node` for use in this place, unless the input would expand too much.
+    pub fn copy_of(&self, node: &Self) -> Result<Self> {
+        self.spend(node.bytes()).map(|()| node.clone())
+    }
 
-impl Budget {
-    /// Counts and copies `node`. The error points to `place`.
-    pub fn copy(&mut self, node: &Node, place: &Node) -> Result<Node> {
-        self.spent += node.bytes();
-        let message = "the file expands to more than 8 MiB; check its aliases and `extends`";
-        if self.spent > EXPANDED_BYTES_MAX { Err(place.error(message)) } else { Ok(node.clone()) }
+    /// Counts `bytes` against the limit on the expanded input, which stops alias bombs.
+    pub fn spend(&self, bytes: usize) -> Result<()> {
+        let spent = &self.origin.variables.expanded_bytes;
+        spent.set(spent.get() + bytes);
+        if spent.get() > EXPANDED_BYTES_MAX {
+            self.fail(
+                "the file expands to more than 8 MiB; check its aliases, `extends` and variables",
+            );
+        }
+        self.origin.check()
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
-use super::node::{Budget, Content, Merge, Node, Origin};
+use super::node::{Content, Merge, Node, Origin};
 use crate::outcome::{ImportError, Result};
 
 /// The deepest nesting. Compose's own keys need about ten levels.
@@ -16,7 +16,7 @@ const KEY_BYTES_MAX: usize = 1_024;
 const MERGE_KEY: &str = "<<";
 
 /// Parses every document of `text` that is not empty.
-pub fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Result<Vec<Node>> {
+pub fn parse(text: &str, origin: &Rc<Origin>) -> Result<Vec<Node>> {
     let text = text.trim_start_matches('\u{feff}');
     if let Some((before, _)) = text.split_once('\0') {
         let line = before.matches('\n').count() + 1;
@@ -27,8 +27,7 @@ pub fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Result<Vec
     options.set_emit_comments(false);
     let events = Parser::new_from_str_with_options(text, options);
     let events = &mut events.map(|event| event.map_err(|error| syntax_error(&error, text, origin)));
-    let mut documents =
-        Builder { origin, budget, anchors: BTreeMap::new() }.children(events, 0, false)?;
+    let mut documents = Builder { origin, anchors: BTreeMap::new() }.children(events, 0, false)?;
     documents.retain(|document| !document.is_null());
     Ok(documents)
 }
@@ -46,7 +45,6 @@ type Events<'a, 't> = &'a mut dyn Iterator<Item = Result<(Event<'t>, Span)>>;
 
 struct Builder<'a> {
     origin: &'a Rc<Origin>,
-    budget: &'a mut Budget,
     anchors: BTreeMap<usize, Node>,
 }
 
@@ -102,11 +100,11 @@ impl Builder<'_> {
         Ok(all)
     }
 
-    fn alias(&mut self, anchor: usize, place: &Node, depth: usize) -> Result<Node> {
+    fn alias(&self, anchor: usize, place: &Node, depth: usize) -> Result<Node> {
         let target = self.anchors.get(&anchor);
         let target =
             target.ok_or_else(|| place.error("an alias cannot be inside its own anchor"))?;
-        let mut copy = self.budget.copy(target, place)?;
+        let mut copy = place.copy_of(target)?;
         copy.line = place.line;
         if depth + copy.height() > DEPTH_MAX { Err(place.error(TOO_DEEP)) } else { Ok(copy) }
     }
@@ -127,7 +125,7 @@ impl Builder<'_> {
 
         node.is_anchored = anchor != 0 || node.children().iter().any(|child| child.is_anchored);
         if anchor != 0 {
-            self.anchors.insert(anchor, self.budget.copy(&node, &node)?);
+            self.anchors.insert(anchor, node.copy_of(&node)?);
         }
         Ok(node)
     }

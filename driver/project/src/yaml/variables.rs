@@ -17,8 +17,8 @@ use crate::{
     template::{Template, Variable},
 };
 
-/// The most text that variables may add to the input.
-const ADDED_BYTES_MAX: usize = 8 << 20;
+/// The most text that variables may add to a value that is only inspected.
+const ADDED_BYTES_MAX: usize = 64 << 10;
 
 /// Compose sets this variable to the project's name.
 pub const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
@@ -43,7 +43,8 @@ pub struct Variables {
     pub is_offered: Cell<bool>,
     /// The variables that were used without having a value or a default.
     pub unset: RefCell<BTreeSet<String>>,
-    added_bytes: Cell<usize>,
+    /// The size of all files so far, with their aliases, `extends` and variables expanded.
+    pub(super) expanded_bytes: Cell<usize>,
 }
 
 impl Variables {
@@ -112,7 +113,7 @@ impl Variables {
     /// Parses `text` without counting its variables as used. Invalid text stays literal.
     pub fn peek(&self, text: &str) -> Template {
         let template = Template::parse(text, &|name| self.value_in_result(name));
-        let template = template.filter(|found| found.added_bytes() < ADDED_BYTES_MAX >> 7);
+        let template = template.filter(|found| found.added_bytes() < ADDED_BYTES_MAX);
         template.unwrap_or_else(|| Template::literal(text))
     }
 
@@ -129,6 +130,18 @@ impl Node {
         self.origin.variables.peek(self.text_at(path)).value()
     }
 
+    /// The value of an entry of `environment` or `args`, where none stands for the variable of its
+    /// name. Nothing is marked.
+    pub fn peek_assigned(&self) -> Template {
+        self.origin.variables.peek(self.peek_text().unwrap_or(&format!("${}", self.key)))
+    }
+
+    /// The path `written` in the file of this node, from the project's folder.
+    pub fn path(&self, written: &str) -> String {
+        let path = executor_source::scan::normalized(&self.origin.base.join(written));
+        if path == Path::new("") { ".".to_owned() } else { path.display().to_string() }
+    }
+
     /// Reads a string, and keeps its variables.
     pub fn template(&self) -> Template {
         self.parse(self.text())
@@ -143,9 +156,7 @@ impl Node {
             return Template::default();
         };
 
-        all.added_bytes.update(|bytes| bytes + template.added_bytes());
-        if all.added_bytes.get() > ADDED_BYTES_MAX {
-            self.fail("the variables add more than 8 MiB to the file");
+        if self.spend(template.added_bytes()).is_err() {
             return Template::default();
         }
 

@@ -34,7 +34,7 @@ pub(super) fn inline_env_files(service: &mut Node, folder: &Folder, facts: &mut 
         service.children_of("environment").iter().map(|it| it.key.clone()).collect();
     for item in items.iter_mut().rev() {
         let written = item.peek("path").unwrap_or(item).clone();
-        let path = roles::path_in(item, &written.value_at(&[]));
+        let path = item.path(&written.value_at(&[]));
         let is_missing = !folder.has(&path);
         let example = env_files::example_of(folder, &path).filter(|_| is_missing);
         // If Compose starts without the file, the example's values are likely for development.
@@ -70,7 +70,7 @@ pub(super) fn inline_env_files(service: &mut Node, folder: &Folder, facts: &mut 
 /// Gives the variables of the file the site's domain, or else the values of the example.
 pub(super) fn fill_variables(root: &Node, folder: &Folder, facts: &Facts) {
     let variables = &root.origin.variables;
-    let example = env_files::example_of(folder, &roles::path_in(root, ".env"));
+    let example = env_files::example_of(folder, &root.path(".env"));
     let example = env_files::values(folder, example.unwrap_or_default());
     let texts: Vec<_> = root.texts().iter().map(|text| variables.peek(text)).collect();
     for variable in texts.iter().flat_map(Template::variables) {
@@ -147,7 +147,7 @@ fn passwords(store: &Service) -> Vec<(&str, Template)> {
     for entry in store.children_of("environment") {
         let is_secret = meaning::is_secret(&entry.key, entry.text_at(&[]));
         if is_secret && has_word(&entry.key, STORE_VARIABLES) {
-            all.push((entry.key.as_str(), value_of(entry)));
+            all.push((entry.key.as_str(), entry.peek_assigned()));
         }
     }
 
@@ -156,11 +156,6 @@ fn passwords(store: &Service) -> Vec<(&str, Template)> {
     let of_redis = of_redis.map(|text| store.origin.variables.peek(text.trim_matches(['"', '\''])));
     all.extend(of_redis.map(|password| ("REDIS_PASSWORD", password)));
     all
-}
-
-/// An entry of `environment` without a value stands for the variable of its name.
-fn value_of(entry: &Node) -> Template {
-    entry.origin.variables.peek(entry.peek_text().unwrap_or(&format!("${}", entry.key)))
 }
 
 /// True if the Compose file can pass `password` to the service.
@@ -220,7 +215,7 @@ fn is_argument(head: &str, tail: &str) -> bool {
 /// Rewrites one entry of `environment`.
 fn setting(entry: &mut Node, facts: &mut Facts) {
     let key = entry.key.clone();
-    let template = value_of(entry);
+    let template = entry.peek_assigned();
     let value = template.value();
     if !meaning::is_secret(&key, &value) {
         let own = meaning::for_production(&key, &value, &facts.domains).or(facts.own_url(&value));

@@ -1,6 +1,6 @@
 //! Tells a project's own services from the databases, proxies and tools beside them.
 
-use std::{ops::Deref, path::Path};
+use std::ops::Deref;
 
 use driver_project::{
     Engine, Folder,
@@ -8,7 +8,8 @@ use driver_project::{
     meaning::{base_name, ends_in, has_word, http_port, is_one_of, leading_port},
     yaml::Node,
 };
-use driver_sections::Build;
+
+use crate::compose::build;
 
 const STORES: &str = "cassandra clickhouse cockroach couchdb elasticsearch etcd influxdb kafka keycloak keydb localstack meilisearch memcached minio mongo mongodb nats neo4j opensearch pgbouncer rabbitmq solr typesense zookeeper";
 const TOOLS: &str = "adminer cloudbeaver dozzle mailcatcher maildev mailhog mailpit mongo-express pgadmin pgadmin4 pgweb phpmyadmin portainer portainer-ce redis-commander redisinsight watchtower";
@@ -52,12 +53,8 @@ pub(super) fn services(root: &Node, folder: &Folder) -> Vec<Service> {
 
 impl Service {
     pub(super) fn read(node: &Node, folder: &Folder) -> Self {
-        let dockerfile = node.peek("build").map(|build| {
-            let given = |key| Some(build.value_at(&[key])).filter(|text| !text.is_empty());
-            let context = path_in(build, &build.value_at(&["context"]));
-            let named = Build { context, dockerfile: given("dockerfile"), ..Build::default() };
-            Dockerfile::of_build(folder, &Build { target: given("target"), ..named })
-        });
+        let settings = node.peek("build").map(build::settings);
+        let dockerfile = settings.map(|settings| Dockerfile::of_build(folder, &settings));
         let stage = dockerfile.as_ref().map(Dockerfile::stage);
         // A tool may be built on a language's image. It is the project itself if it copies code.
         let has_code = stage.as_ref().is_some_and(|stage| !stage.copied.is_empty());
@@ -165,12 +162,6 @@ fn mount(item: &Node) -> (String, String) {
 
 pub(super) fn is_code(source: &str) -> bool {
     is_one_of(source, ". ./")
-}
-
-/// The path `written` in the file of `node`, from the project's folder.
-pub(super) fn path_in(node: &Node, written: &str) -> String {
-    let path = executor_source::scan::normalized(&node.origin.base.join(written));
-    if path == Path::new("") { ".".to_owned() } else { path.display().to_string() }
 }
 
 /// Removes a service, and the dependencies on it.

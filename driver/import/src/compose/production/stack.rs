@@ -191,8 +191,7 @@ impl Stack {
         let unread = facts.known.keys().filter(|name| variables.get(name).is_none());
         let expected: Vec<_> = needed.chain(unread).cloned().collect();
         variables.secrets.borrow_mut().extend(expected);
-        let site = target.site.map(|site| site.with_front(front));
-        compose::write(root, &folder.dir, Target { site: site.as_ref(), ..target })
+        compose::write(root, &folder.dir, target, &front)
     }
 
     /// Names data that the site may start with, and that knows the present passwords.
