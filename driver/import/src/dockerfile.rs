@@ -18,7 +18,7 @@ use crate::{
 const PORT_DEFAULT: u16 = 8080;
 
 pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> Imported {
-    let mut stages = Dockerfile::parse(&source.text).stages.into_iter().rev();
+    let mut stages = Dockerfile::parse(&source.text, [].into()).stages.into_iter().rev();
     let exposed = stages.find_map(|stage| stage.port().or(stage.exposed.first().copied()));
     let port = i64::from(exposed.unwrap_or(PORT_DEFAULT));
     let env_file = Value::list([Value::optional_file(".env")]);

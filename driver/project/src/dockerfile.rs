@@ -9,7 +9,7 @@ use reconciler_core::tree::CollectTree as _;
 
 use crate::{
     Basis::{Declared, Guessed},
-    Facts, Folder, env_files, languages,
+    Facts, Folder, check, env_files, languages,
     meaning::{self, DEVELOPMENT, PRODUCTION, has_word, is_one_of},
     shell,
     template::Template,
@@ -19,6 +19,9 @@ use crate::{
 const LINE_BYTES_MAX: usize = 8 << 10;
 /// The most scripts that are followed from an image's command.
 const SCRIPTS_MAX: usize = 12;
+/// The arguments that Docker sets itself.
+const PLATFORM_ARGS: &str =
+    "BUILDARCH BUILDOS BUILDPLATFORM TARGETARCH TARGETOS TARGETPLATFORM TARGETVARIANT";
 const ARM: &str = "arm arm64 armv7 aarch64";
 /// The ports of base images and programs that need no setting.
 const USUAL_PORTS: [(&str, u16); 3] =
@@ -46,7 +49,7 @@ pub struct Dockerfile {
     pub context: String,
     pub target: Option<String>,
     pub stages: Vec<Stage>,
-    /// Each `ARG`, with its default.
+    /// Each `ARG`, with its given value or its default.
     pub args: BTreeMap<String, String>,
 }
 
@@ -82,7 +85,7 @@ impl Dockerfile {
 
     /// Also chooses its context, and a stage if the last one is not for a server.
     pub fn read(folder: &Folder, path: &str) -> Self {
-        let mut file = Self::parse(&folder.text(path));
+        let mut file = Self::parse(&folder.text(path), BTreeMap::new());
         path.trim_start_matches("./").clone_into(&mut file.path);
 
         let copied = file.stage().copied;
@@ -107,12 +110,13 @@ impl Dockerfile {
     pub fn of_build(folder: &Folder, build: &Build) -> Self {
         let name = build.dockerfile.as_deref().unwrap_or("Dockerfile");
         let path = normalized(&Path::new(&build.context).join(name)).display().to_string();
-        let parsed = Self::parse(&folder.text(&path));
+        let parsed = Self::parse(&folder.text(&path), build.args.clone());
         Self { path, context: build.context.clone(), target: build.target.clone(), ..parsed }
     }
 
-    pub fn parse(text: &str) -> Self {
-        let mut file = Self { text: instructions(text), ..Self::default() };
+    /// `args` replace the defaults of its arguments.
+    pub fn parse(text: &str, args: BTreeMap<String, String>) -> Self {
+        let mut file = Self { text: instructions(text), args, ..Self::default() };
         let mut stage = Stage::default();
         for line in file.text.clone().lines() {
             let Some((verb, rest)) = line.trim().split_once(char::is_whitespace) else { continue };
@@ -192,6 +196,16 @@ impl Dockerfile {
         facts.is_image = true;
         for path in &stage.volumes {
             facts.add_data(Declared(&self.path), path);
+        }
+
+        for (name, _) in self.args.iter().filter(|(_, value)| value.is_empty()) {
+            if !is_one_of(name, PLATFORM_ARGS) && !facts.build_args.contains_key(name) {
+                facts.guess(
+                    &self.path,
+                    check::ARGUMENT,
+                    format!("no value for the argument {name}"),
+                );
+            }
         }
 
         for (name, value) in stage.env.iter().filter(|(_, value)| !value.is_empty()) {

@@ -17,6 +17,7 @@ pub const RELEASE: &str = "release";
 /// How the user finds out whether each kind of guess was right.
 pub mod check {
     pub const BUILD: &str = "the first `up` shows whether it builds and starts";
+    pub const ARGUMENT: &str = "if the build needs one, set it in `shape.build.args`";
     pub const REAL_PORT: &str = "the first `up` names the real port if it is another";
     pub const DATA: &str = "`up` lists the files that nodes write outside `boot.volumes`";
     pub const DATABASE: &str = "check that the program finds it by the variables in `boot.env`";

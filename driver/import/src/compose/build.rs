@@ -3,6 +3,7 @@
 use driver_config::BaseImages;
 use driver_project::{
     meaning::{is_credential, is_one_of},
+    outcome::Rank,
     template::{Template, Variable},
     yaml::{Node, Variables},
 };
@@ -70,7 +71,7 @@ impl<'a> Images<'a> {
                     is_base = true;
                 }
             }
-            all[base].shape = all[base].shape(is_base);
+            all[base].shape = all[base].shape(is_base, project.target.site.is_some());
         }
 
         // A command runs before `up`, so its bases need commands too.
@@ -173,9 +174,14 @@ impl<'a> Built<'a> {
     }
 
     /// `None` for a key that `shape.build` lacks, a remote context, or an argument that only a shell can pass.
-    fn shape(&self, is_base: bool) -> Option<Value> {
-        let is_known =
-            |key: &str| is_one_of(key, "context dockerfile target args") || key.starts_with("x-");
+    ///
+    /// A site must be built by each `up`, so it does without the keys that leave the image's files as they are.
+    fn shape(&self, is_base: bool, is_site: bool) -> Option<Value> {
+        let is_known = |key: &str| {
+            is_one_of(key, "context dockerfile target args")
+                || key.starts_with("x-")
+                || (is_site && is_one_of(key, "cache_from cache_to labels platforms pull"))
+        };
         let is_local = !is_remote(&self.context.value()) && !self.context.value().starts_with('~');
         if !is_local || !self.node.children().iter().all(|entry| is_known(&entry.key)) {
             return None;
@@ -183,12 +189,19 @@ impl<'a> Built<'a> {
 
         let mut args = Value::Absent;
         for entry in self.node.entries_of("args") {
-            let value = entry.parse(entry.peek_text()?);
-            if value.variables().iter().any(|it| is_credential(&it.name)) || entry.key.contains('$')
-            {
+            let value = entry.peek_assigned();
+            let has_credential = value.variables().iter().any(|it| is_credential(&it.name));
+            if entry.key.contains('$') || (!is_site && (entry.is_null() || has_credential)) {
                 return None;
             }
-            args = args.and(&entry.key, value);
+
+            // Without a value, the default in the Dockerfile applies.
+            entry.accept();
+            if has_credential {
+                entry.note_as(Rank::Action, "not imported: an argument cannot have a credential; if the build needs it, use `shape.build.secrets`, or rename a variable that is public");
+            } else if !entry.is_null() || !value.value().is_empty() {
+                args = args.and(&entry.key, entry.parse(&entry.assigned()));
+            }
         }
 
         let all = Value::with("context", self.context.clone())

@@ -288,7 +288,8 @@ fn write_build(template: &mut Table, file: &Dockerfile, facts: &Facts) -> Build 
         // Such a value is built into the pages.
         let is_setting = has_word(name, "public vite react") || facts.env.contains_key(name);
         if is_setting && !meaning::is_secret(name, "") && !default.contains('}') {
-            let default = command::escaped(facts.env.get(name).unwrap_or(default));
+            let own = meaning::for_production(name, default, &facts.domains);
+            let default = command::escaped(facts.env.get(name).or(own.as_ref()).unwrap_or(default));
             args.insert(name.clone(), Value::Text(format!("${{{name}:-{default}}}")));
         }
     }

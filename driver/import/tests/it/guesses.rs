@@ -322,3 +322,26 @@ fn a_warning_that_several_services_cause_is_given_once() {
     let text = project(&[IMAGE, ("compose.yaml", compose)]).site();
     assert_eq!(text.matches("needs this env file").count(), 1, "{text}");
 }
+
+#[test]
+fn a_site_is_built_by_each_up_whatever_its_build_arguments() {
+    let image = ("Dockerfile", "FROM a\nARG THEME=dark\nARG PORT=1\nEXPOSE $PORT\nCOPY . .");
+    let args = "[THEME, REGION, PORT=7100, 'NPM_TOKEN=${NPM_TOKEN}', NODE_ENV=development]";
+    let compose = format!("services: {{web: {{build: {{args: {args}, cache_from: [a]}}}}}}");
+    let files = [image, ("compose.yaml", &compose), (".env", "REGION=north\nNPM_TOKEN=own-7f3a")];
+    let wanted = [
+        "REGION = \"${REGION}\"",
+        "args.NPM_TOKEN: not imported",
+        "NODE_ENV = \"production\"",
+        "http = 7100",
+        "cache_from: not imported",
+    ];
+    assert_site(&files, &wanted, &["shape.image", "THEME", "own-7f3a"]);
+}
+
+#[test]
+fn a_build_argument_gets_the_domain_or_is_named_if_it_has_no_value() {
+    let text = "FROM a\nARG TARGETARCH EDITION\nARG NEXT_PUBLIC_URL=http://localhost:3000";
+    let wanted = ["no value for the argument EDITION;", "${NEXT_PUBLIC_URL:-https://shop.test}"];
+    assert_site(&[("Dockerfile", text)], &wanted, &["TARGETARCH"]);
+}

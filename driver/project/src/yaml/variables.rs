@@ -130,10 +130,14 @@ impl Node {
         self.origin.variables.peek(self.text_at(path)).value()
     }
 
-    /// The value of an entry of `environment` or `args`, where none stands for the variable of its
-    /// name. Nothing is marked.
+    /// The text of an entry of `environment` or `args`, where none stands for the variable of its name.
+    pub fn assigned(&self) -> String {
+        self.peek_text().map_or(format!("${}", self.key), str::to_owned)
+    }
+
+    /// The same with its variables. Nothing is marked.
     pub fn peek_assigned(&self) -> Template {
-        self.origin.variables.peek(self.peek_text().unwrap_or(&format!("${}", self.key)))
+        self.origin.variables.peek(&self.assigned())
     }
 
     /// The path `written` in the file of this node, from the project's folder.

@@ -110,6 +110,12 @@ pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
                 setting(entry, facts);
             }
         }
+
+        // An address or a mode may be built into the image. A secret here is mostly a placeholder.
+        let args = service.peek_mut("build").map(|build| build.children_of_mut("args"));
+        for entry in args.into_iter().flatten().filter(|it| !meaning::is_secret(&it.key, "")) {
+            setting(entry, facts);
+        }
     }
 }
 
@@ -212,7 +218,7 @@ fn is_argument(head: &str, tail: &str) -> bool {
         && (tail.is_empty() || tail.starts_with([' ', ';', '&', '"', '\'', '\n']))
 }
 
-/// Rewrites one entry of `environment`.
+/// Rewrites one entry of `environment`, or of a build's `args`.
 fn setting(entry: &mut Node, facts: &mut Facts) {
     let key = entry.key.clone();
     let template = entry.peek_assigned();
