@@ -23,4 +23,4 @@ mod report;
 
 pub(super) use convert::write;
 pub(super) use load::{listed_files, load};
-pub(super) use production::{Stack, backing};
+pub(super) use production::{Stack, backing, is_compose};

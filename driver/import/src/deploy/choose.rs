@@ -62,7 +62,11 @@ pub(crate) fn start(
     let part = &folder.inside(image.as_ref().map_or(source, Dockerfile::application));
     let code = match image {
         Some(file) => of_dockerfile(file, part, &platforms, facts)?,
-        None => of_source(part, facts)?,
+        None => of_source(part, facts).map_err(|error| {
+            let other =
+                report::deployment_files(folder).first().map(|it| report::offer(folder, it));
+            ImportError::hinted(format!("{error}{}", other.unwrap_or_default()), error.hint())
+        })?,
     };
     platforms.report(facts);
     let imported = Application { code, folder, part, site, target }.write(facts)?;

@@ -3,13 +3,15 @@
 use std::path::Path;
 
 use driver_project::{
-    Facts, Folder, Secret, WEB, check, dockerfile, env_files,
-    meaning::{base_name, has_word, is_one_of},
+    Facts, Folder, Secret, WEB, check,
+    dockerfile::is_dockerfile,
+    env_files,
+    meaning::{DEVELOPMENT, PRODUCTION, base_name, has_word, is_one_of},
     outcome::{Note, Rank},
 };
 use reconciler_core::tree::CollectTree as _;
 
-use crate::Imported;
+use crate::{Imported, compose::is_compose};
 
 /// The files of platforms, besides Dockerfiles and Compose files.
 const PLATFORM_FILES: &str = "Procfile app.yaml fly.toml heroku.yml render.yaml railway.json railway.toml nixpacks.toml vercel.json netlify.toml captain-definition litefs.yml spec.yaml Aptfile .buildpacks Chart.yaml kustomization.yaml";
@@ -20,10 +22,10 @@ pub(super) fn of_site(mut imported: Imported, folder: &Folder, facts: &mut Facts
     for note in imported.notes.iter().chain(&facts.notes()) {
         used.extend([folder.dir.join(&note.file), note.file.clone()]);
     }
-    let is_unused = |path: &&str| is_for_deploys(path) && !used.contains(&folder.dir.join(path));
-    let unused: Vec<_> = folder.own_files().filter(is_unused).collect();
+    let mut unused = deployment_files(folder);
+    unused.retain(|path| !used.contains(&folder.dir.join(path)));
     if let Some((first, others)) = unused.split_first() {
-        let message = [&["not used"], others].concat().join(", nor ");
+        let message = [&["not used"], others].concat().join(", nor ") + &offer(folder, first);
         imported.notes.push(Note::general(Path::new(first), message));
     }
 
@@ -41,14 +43,27 @@ pub(super) fn of_site(mut imported: Imported, folder: &Folder, facts: &mut Facts
     imported
 }
 
-fn is_for_deploys(path: &str) -> bool {
-    let name = base_name(path);
-    let is_yaml = has_word(name, "yml yaml");
-    dockerfile::is_dockerfile(path)
-        || is_one_of(name, PLATFORM_FILES)
-        || (is_yaml && (has_word(name, "compose") || path.starts_with("config/deploy")))
+/// The project's deployment files, the most likely one for production first.
+pub(super) fn deployment_files(folder: &Folder) -> Vec<&str> {
+    let is_of_platform = |path: &str| {
+        is_one_of(base_name(path), PLATFORM_FILES) || path.starts_with("config/deploy.")
+    };
+    let mut all: Vec<_> = folder.own_files().collect();
+    all.retain(|path| is_dockerfile(path) || is_compose(folder, path) || is_of_platform(path));
+    all.sort_by_key(|path| {
+        let is_aside = is_of_platform(path) || has_word(path, DEVELOPMENT);
+        (is_aside, !has_word(path, PRODUCTION), is_dockerfile(path))
+    });
+    all
 }
 
+/// The end of a message, with the flag that deploys `path`. It is empty if there is none.
+pub(super) fn offer(folder: &Folder, path: &str) -> String {
+    if has_word(path, DEVELOPMENT) || !(is_dockerfile(path) || is_compose(folder, path)) {
+        return String::new();
+    }
+    format!("; to deploy {path}, start again with --from {path}")
+}
 /// Decides which secrets are generated and which the user has to supply, and adds the notes of `facts`.
 pub(super) fn of_secrets(imported: Imported, folder: &Folder, facts: &mut Facts) -> Imported {
     let file = facts.secrets_file.clone();

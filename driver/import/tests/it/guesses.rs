@@ -62,7 +62,7 @@ fn unused_files_and_keys_are_listed() {
         ("fly.toml", "app = 'a'\nvm.size = 'b'\nbuild.buildpacks = ['c']"),
         ("app.json", r#"{"name": "a", "buildpacks": []}"#),
         ("render.yaml", "services:\n- type: web"),
-        ("compose.mysql.yaml", ""),
+        ("compose.mysql.yaml", "services:"),
     ];
     let wanted = ["keys build.buildpacks vm", "keys buildpacks", "not used, nor render.yaml"];
     assert_site(&files, &wanted, &[]);
@@ -344,4 +344,18 @@ fn a_build_argument_gets_the_domain_or_is_named_if_it_has_no_value() {
     let text = "FROM a\nARG TARGETARCH EDITION\nARG NEXT_PUBLIC_URL=http://localhost:3000";
     let wanted = ["no value for the argument EDITION;", "${NEXT_PUBLIC_URL:-https://shop.test}"];
     assert_site(&[("Dockerfile", text)], &wanted, &["TARGETARCH"]);
+}
+
+#[test]
+fn a_deployment_file_deeper_in_the_tree_is_named_with_its_flag() {
+    let stack = "services:\n  shop: {build: ../.., ports: ['3000']}";
+    for path in ["deploy/production/compose.yaml", "docker/live/stack.yml"] {
+        let project = project(&[IMAGE, ("dev/Dockerfile", ""), ("render.yaml", ""), (path, stack)]);
+        assert_has(&project.site(), &[&format!("start again with --from {path}")]);
+        assert_has(&project.site_from(&[path]).unwrap(), &["[group.shop]"]);
+    }
+
+    let image = ("docker/app/Dockerfile", "FROM a\nCOPY . .");
+    let error = project(&[("composer.json", "{}"), image]).site_from(&[]).unwrap_err();
+    assert_has(&error.to_string(), &["--from docker/app/Dockerfile"]);
 }

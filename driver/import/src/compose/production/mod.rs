@@ -7,4 +7,4 @@ mod front;
 mod roles;
 mod stack;
 
-pub(crate) use stack::Stack;
+pub(crate) use stack::{Stack, is_compose};

@@ -39,13 +39,8 @@ impl Stack {
     pub(crate) fn find(folder: &Folder, inputs: &Inputs) -> Result<Option<Self>> {
         let built = Dockerfile::best(folder).pop().unwrap_or_default().path;
         let folders = format!(". docker deploy deployment {}", Folder::parent(&built));
-        let is_compose = |path: &&str| {
-            is_one_of(Folder::parent(path), &folders)
-                && has_word(path, "yml yaml")
-                && !has_word(path, "render")
-                && folder.text(path).lines().any(|line| line.starts_with("services:"))
-        };
-        let all: Vec<_> = folder.own_files().filter(is_compose).map(str::to_owned).collect();
+        let near = folder.own_files().filter(|path| is_one_of(Folder::parent(path), &folders));
+        let all: Vec<_> = near.filter(|path| is_compose(folder, path)).map(str::to_owned).collect();
         let is_usual = |path: &&String| {
             let is_aside = path.contains('/') || has_word(path, EXAMPLE);
             is_aside && has_word(path, "compose") && !has_word(path, DEVELOPMENT)
@@ -222,6 +217,13 @@ impl Stack {
         }
         None
     }
+}
+
+/// The settings of Render and Symfony have `services` too.
+pub(crate) fn is_compose(folder: &Folder, path: &str) -> bool {
+    has_word(path, "yml yaml")
+        && !has_word(path, "render config")
+        && folder.text(path).lines().any(|line| line.starts_with("services:"))
 }
 
 /// The paths in the container at which the service has a volume, a folder without code, or a database file.
