@@ -8,7 +8,8 @@ use driver_project::{
 use reconciler_core::tree::CollectTree as _;
 
 /// The password is set at each start, because the data and its backups may have an earlier one. New data
-/// is made in a folder of its own, so an interrupted first start is repeated.
+/// is made in a folder of its own, so an interrupted first start is repeated. `PGDATA` keeps the data in
+/// the volume after a change to version 18 or later, whose images have another default.
 const POSTGRES: &str = r#"shape.image = "postgres:17"
 boot.command = ["sh", "-ec", '''
 cd "$PGDATA"
@@ -32,7 +33,7 @@ exec docker-entrypoint.sh postgres
 ''']
 boot.ports = { sql = 5432 }
 boot.volumes = ["postgres:/var/lib/postgresql/data"]
-boot.env = { POSTGRES_USER = "app", POSTGRES_DB = "app", PGUSER = "app" }
+boot.env = { POSTGRES_USER = "app", POSTGRES_DB = "app", PGUSER = "app", PGDATA = "/var/lib/postgresql/data" }
 boot.stop_signal = "INT"
 policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -U app", interval = "1s" }
 "#;

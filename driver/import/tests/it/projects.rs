@@ -481,3 +481,26 @@ fn nothing_is_opened_or_left_out_without_a_word() {
     let files = [IMAGE, (".env", "JWT_SECRET=a"), ("env-example-sql", "JWT_SECRET=a")];
     assert_site(&files, &["generated JWT_SECRET"], &[]);
 }
+
+#[test]
+fn postgres_writes_to_its_volume_in_every_version() {
+    let rows = [
+        ("image: postgres", "/var/lib/postgresql/data", Some("/var/lib/postgresql/data")),
+        ("image: 'postgres:18'", "/var/lib/postgresql/data/", Some("/var/lib/postgresql/data")),
+        ("image: 'postgres:18-alpine'", "/var/lib/postgresql", None),
+        ("image: 'postgres:16.4'", "/var/lib/postgresql", Some("/var/lib/postgresql/pgdata")),
+        ("image: postgres, environment: [PGDATA=/a]", "/var/lib/postgresql/data", Some("/a")),
+    ];
+    for (keys, path, data) in rows {
+        let db = format!("db: {{{keys}, volumes: ['rows:{path}']}}");
+        let compose = format!("services: {{web: {{build: .}}, {db}}}");
+        let files = [IMAGE, ("compose.yaml", &compose)];
+        match data {
+            Some(data) => assert_site(&files, &[&format!("PGDATA = \"{data}\"")], &[]),
+            None => assert_site(&files, &[], &["PGDATA"]),
+        }
+    }
+
+    let driver = ("requirements.txt", "psycopg");
+    assert_site(&[IMAGE, driver], &["PGDATA = \"/var/lib/postgresql/data\""], &[]);
+}

@@ -6,7 +6,7 @@ use driver_project::{
     Engine, Facts, Folder, Secret,
     dockerfile::Dockerfile,
     env_files::{EXAMPLE, is_database_file},
-    meaning::{DEVELOPMENT, PRODUCTION, base_name, ends_in, has_word, is_one_of},
+    meaning::{DEVELOPMENT, PRODUCTION, base_name, ends_in, has_word, is_one_of, leading_port},
     outcome::{ImportError, Result},
     yaml::{Content, Node, Variables},
 };
@@ -165,6 +165,7 @@ impl Stack {
         for node in root.children_of_mut("services") {
             credentials::inline_env_files(node, folder, facts);
             application::use_production(node, folder, facts);
+            keep_postgres_data(node, folder);
         }
         credentials::fill_variables(root, folder, facts);
 
@@ -254,6 +255,24 @@ fn keep_running(root: &mut Node, front: &Front, folder: &Folder) {
         if !is_job && (front.ports.contains_key(name) || is_store || ends_in(name, WORKERS)) {
             root.put_text(&["services", name, "restart"], "always");
         }
+    }
+}
+
+/// Sets `PGDATA`, so that PostgreSQL writes to its volume whichever version the server pulls.
+///
+/// From version 18, the image wants that volume at `/var/lib/postgresql`, and refuses one at `data` in
+/// that folder. Earlier images put a volume without a name at `data`, which no deploy keeps.
+fn keep_postgres_data(node: &mut Node, folder: &Folder) {
+    let service = Service::read(node, folder);
+    let major = service.value_at(&["image"]).split_once(':').and_then(|(_, tag)| leading_port(tag));
+    let mut paths = service.mounts.iter().map(|(_, path)| path.trim_end_matches('/'));
+    let data = paths.find_map(|path| match path {
+        "/var/lib/postgresql/data" => Some(path),
+        "/var/lib/postgresql" if matches!(major, Some(9..18)) => Some("/var/lib/postgresql/pgdata"),
+        _ => None,
+    });
+    if let Some(data) = data.filter(|_| !service.has_variable("PGDATA")) {
+        node.put_text(&["environment", "PGDATA"], data);
     }
 }
 
