@@ -143,7 +143,7 @@ pub(super) struct Table {
 impl Table {
     /// Starts the table `[kind.name]`.
     pub(super) fn new(kind: &str, name: &str) -> Self {
-        Self { lines: vec![format!("[{kind}.{}]", key(name))] }
+        Self::single(&format!("{kind}.{}", key(name)))
     }
 
     /// Starts the table `[name]`.

@@ -96,9 +96,6 @@ impl<'a> Procfile<'a> {
             }
             tables.push(self.group(group, command));
             match (group, own_port(command)) {
-                (RELEASE, _) => note(
-                    "runs once, and again when its group changes or on `levelhead run release`",
-                ),
                 (WEB, Some((port, _))) => note(&format!(
                     "gets no service, because it listens on port {port}; the variable PORT overrides that port"
                 )),

@@ -118,9 +118,6 @@ pub(super) fn size_of(size: &Template, node: &Node) -> Option<String> {
     };
 
     node.fill(size);
-    if bytes % MIB != 0 {
-        node.note("rounded up to whole MiB");
-    }
     Some(format!("{}M", bytes.div_ceil(MIB)))
 }
 

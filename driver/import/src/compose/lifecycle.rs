@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_config::parse::quantity::parse_duration;
-use driver_project::{outcome::Rank, yaml::Node};
+use driver_project::yaml::Node;
 use reconciler_core::desired::{RestartPolicy, Timeouts};
 
 use super::project::Project;
@@ -60,9 +60,8 @@ fn dependency<'a>(project: &'a Project<'a>, entry: &Node) -> Option<(&'a str, &'
     if is_optional && other.is_enabled() {
         entry.note("`required: false` is not imported: the service waits for this one unless its count is 0");
     }
-    if entry.flag_of("restart") == Some(true) {
-        entry.require("restart").note("the service restarts after an update of this one, but not after `levelhead restart` of it alone");
-    }
+    // A group always restarts after an update of one that it waits for.
+    entry.flag_of("restart");
 
     let condition = match entry.fixed_of("condition").as_str() {
         "" | "service_started" => STARTED,
@@ -111,9 +110,6 @@ pub(super) fn write_policy(service: &Node, is_job: bool, table: &mut Table) -> b
         node.must_be(is_known, "no, always, unless-stopped or on-failure");
         if is_job && when.is_none() {
             node.skip("another service waits for this one to complete, so it is a job");
-        } else if !is_job && when.is_some() {
-            let text = "once it has exited with 0, `levelhead restart` runs it again, but not `up`";
-            node.note_as(Rank::Harmless, text);
         }
     }
     table.set("policy.restart.when", when.filter(|when| !is_job || *when == "never"));

@@ -234,9 +234,6 @@ fn volumes_of<'a>(
         } else if depth >= CHAIN_MAX {
             item.fail(format!("`volumes_from` has a cycle, or more than {CHAIN_MAX} levels"));
         } else if let Some(other) = project.service(name, item) {
-            item.note(
-                "only named volumes and bind mounts are shared; give any other volume a name",
-            );
             let shared = volumes_of(project, other, known, depth + 1).into_iter();
             let shared =
                 shared.filter(|it| matches!(it.source, Source::Volume(_) | Source::Bind(_)));

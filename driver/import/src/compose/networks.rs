@@ -47,11 +47,6 @@ impl<'a> Networks<'a> {
         let entries = node.entries_of("networks");
         let mut aliases = self.linked.remove(service.group.as_str()).unwrap_or_default();
         if let Some(mode) = self.mode(node).or_else(|| self.external_mode(entries)) {
-            if !aliases.is_empty() {
-                node.note(
-                    "`links` to this service do not resolve, because its network has no aliases",
-                );
-            }
             return vec![mode.into()];
         }
 
@@ -187,11 +182,6 @@ pub(super) fn volume_name(project: &Project<'_>, volume: &Node) -> Option<Templa
     }
 
     if let Some(name) = written.filter(|name| name.as_literal() != Some(&usual)) {
-        if name.as_literal().is_some() {
-            volume.note(
-                "only one checkout can have a volume of this `name`; without it, each gets its own",
-            );
-        }
         return Some(name);
     }
     if let Some(own) = (project.target.separate_volume)(&usual) {

@@ -7,16 +7,6 @@ use driver_project::{
     yaml::Node,
 };
 
-/// What to do instead, by the space-separated ends of a key's path.
-const ADVICE: [(&str, &str); 7] = [
-    ("pull_policy", "for a newer image, run `docker pull` and then `levelhead up`"),
-    ("deploy.update_config deploy.rollback_config", "set `policy.update` in the group"),
-    ("reservations.devices gpus", "set `shape.gpus` to the number of GPUs"),
-    ("reservations.cpus reservations.memory", "the limits are `shape.memory` and `shape.cpus`"),
-    ("post_start pre_stop", "use `policy.hooks`, whose commands run in a separate container"),
-    ("driver driver_opts enable_ipv6", "create it with `docker`, and declare it `external = true`"),
-    ("volume.subpath", "the whole volume is mounted; use a volume for each directory"),
-];
 /// The keys whose loss changes nothing, such as those for a swarm.
 const HARMLESS: &str =
     "expose attachable consistency deploy.placement deploy.endpoint_mode deploy.labels";
@@ -71,7 +61,6 @@ fn advice(node: &Node, path: &str) -> (Rank, &'static str) {
     } else if is_among(HARMLESS) {
         (Rank::Harmless, "it is not needed here")
     } else {
-        let advice = ADVICE.iter().find(|(ends, _)| is_among(ends)).map(|(_, advice)| *advice);
-        (Rank::Difference, advice.unwrap_or("Levelhead has no such setting"))
+        (Rank::Difference, "no key of a cluster file has the same meaning")
     }
 }

@@ -63,9 +63,8 @@ pub(crate) fn start(
     let code = match image {
         Some(file) => of_dockerfile(file, part, &platforms, facts)?,
         None => of_source(part, facts).map_err(|error| {
-            let other =
-                report::deployment_files(folder).first().map(|it| report::offer(folder, it));
-            ImportError::hinted(format!("{error}{}", other.unwrap_or_default()), error.hint())
+            let other = report::offer(folder, &report::deployment_files(folder));
+            ImportError::hinted(format!("{error}{other}"), error.hint())
         })?,
     };
     platforms.report(facts);

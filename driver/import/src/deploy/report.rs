@@ -25,7 +25,7 @@ pub(super) fn of_site(mut imported: Imported, folder: &Folder, facts: &mut Facts
     let mut unused = deployment_files(folder);
     unused.retain(|path| !used.contains(&folder.dir.join(path)));
     if let Some((first, others)) = unused.split_first() {
-        let message = [&["not used"], others].concat().join(", nor ") + &offer(folder, first);
+        let message = [&["not used"], others].concat().join(", nor ") + &offer(folder, &unused);
         imported.notes.push(Note::general(Path::new(first), message));
     }
 
@@ -50,20 +50,17 @@ pub(super) fn deployment_files(folder: &Folder) -> Vec<&str> {
     };
     let mut all: Vec<_> = folder.own_files().collect();
     all.retain(|path| is_dockerfile(path) || is_compose(folder, path) || is_of_platform(path));
-    all.sort_by_key(|path| {
-        let is_aside = is_of_platform(path) || has_word(path, DEVELOPMENT);
-        (is_aside, !has_word(path, PRODUCTION), is_dockerfile(path))
-    });
+    all.sort_by_key(|path| (!has_word(path, PRODUCTION), is_dockerfile(path)));
     all
 }
 
-/// The end of a message, with the flag that deploys `path`. It is empty if there is none.
-pub(super) fn offer(folder: &Folder, path: &str) -> String {
-    if has_word(path, DEVELOPMENT) || !(is_dockerfile(path) || is_compose(folder, path)) {
-        return String::new();
-    }
-    format!("; to deploy {path}, start again with --from {path}")
+/// The end of a message, with the flag for the first of `files` that could be deployed.
+pub(super) fn offer(folder: &Folder, files: &[&str]) -> String {
+    let mut usable = files.iter().filter(|path| !has_word(path, DEVELOPMENT));
+    let best = usable.find(|path| is_dockerfile(path) || is_compose(folder, path));
+    best.map(|path| format!("; for {path}, start again with --from {path}")).unwrap_or_default()
 }
+
 /// Decides which secrets are generated and which the user has to supply, and adds the notes of `facts`.
 pub(super) fn of_secrets(imported: Imported, folder: &Folder, facts: &mut Facts) -> Imported {
     let file = facts.secrets_file.clone();

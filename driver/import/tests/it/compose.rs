@@ -208,7 +208,7 @@ fn settings_and_policies_are_converted() {
         (
             "depends_on: {db: {condition: service_healthy, restart: true}}",
             &["{ db = \"ready\" }"],
-            &["db.restart: the service restarts after an update"],
+            &[],
         ),
         (
             "depends_on: {db: {condition: service_completed_successfully}}",
@@ -218,7 +218,7 @@ fn settings_and_policies_are_converted() {
         (
             "restart: 'on-failure:3', stop_grace_period: 5m",
             &["restart.attempts = 4", "timeouts.cancel = \"420s\""],
-            &["once it has exited with 0"],
+            &[],
         ),
         (
             "deploy: {resources: {limits: {cpus: '.50', memory: 1.5G}, reservations: {memory: 1G}}}",
