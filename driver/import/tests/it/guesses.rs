@@ -359,3 +359,16 @@ fn a_deployment_file_deeper_in_the_tree_is_named_with_its_flag() {
     let error = project(&[("composer.json", "{}"), image]).site_from(&[]).unwrap_err();
     assert_has(&error.to_string(), &["--from docker/app/Dockerfile"]);
 }
+
+#[test]
+fn a_compose_secret_from_a_variable_is_generated_or_listed() {
+    let compose = "services:
+  web: {build: ., secrets: [store, salt, mail]}
+  db: {image: postgres, secrets: [{source: store}]}
+secrets:
+  store: {environment: SHOP_DB_PASSWORD}
+  salt: {environment: SHOP_SALT}
+  mail: {environment: SHOP_MAIL_PASSWORD}";
+    let wanted = ["generated SHOP_DB_PASSWORD, SHOP_SALT (", "missing: SHOP_MAIL_PASSWORD;"];
+    assert_site(&[IMAGE, ("compose.yaml", compose)], &wanted, &["are not set"]);
+}

@@ -93,6 +93,16 @@ pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
     let all = roles::services(root, folder);
     let replaced = passwords_of_stores(&all, facts);
 
+    // A store takes any password, also from a file.
+    let stores = all.iter().filter(|service| service.role == Role::Store);
+    let of_stores: Vec<_> =
+        stores.flat_map(|it| it.peek("secrets")).flat_map(Node::texts).collect();
+    for secret in root.children_of("secrets") {
+        let name = secret.value_at(&["environment"]);
+        let is_ours = of_stores.contains(&secret.key.as_str()) && has_word(&name, "password");
+        facts.add_secret(&name, if is_ours { Secret::Random } else { Secret::Required });
+    }
+
     let has_own_storage = all.iter().any(|service| has_word(&service.image, "minio localstack"));
     for service in root.children_of_mut("services") {
         for entry in service.children_mut() {
