@@ -116,11 +116,13 @@ impl Package {
         let manager = self.manager;
         let main = self.manifest["main"].as_str().filter(|path| folder.has(path));
         let generator = GENERATORS.iter().find(|(packages, _)| self.uses(packages));
+        // SvelteKit builds with Vite, but only its adapter decides what the build leaves.
+        let needs_adapter = self.uses("@sveltejs/kit") && !self.uses("@sveltejs/adapter-static");
         if let Some(line) = self.server() {
             facts.add_command(Declared(MANIFEST), WEB, &line);
         } else if let Some(line) = self.member(folder, facts) {
             facts.add_command(Guessed(MANIFEST), WEB, &line);
-        } else if let Some((_, arguments)) = generator {
+        } else if let Some((_, arguments)) = generator.filter(|_| !needs_adapter) {
             found.served = Some((*arguments).to_owned());
         } else if let Some(main) = main.or(folder.first("server.js app.js index.js index.ts")) {
             let program = if manager == "bun" { "bun" } else { "node" };

@@ -372,3 +372,17 @@ secrets:
     let wanted = ["generated SHOP_DB_PASSWORD, SHOP_SALT (", "missing: SHOP_MAIL_PASSWORD;"];
     assert_site(&[IMAGE, ("compose.yaml", compose)], &wanted, &["are not set"]);
 }
+
+#[test]
+fn sveltekit_for_another_platform_is_not_taken_for_a_static_site() {
+    let with = |adapter: &str| {
+        let tools =
+            format!(r#""vite": "7", "@sveltejs/kit": "2", "@sveltejs/adapter-{adapter}": "1""#);
+        let text =
+            format!(r#"{{"scripts": {{"build": "vite build"}}, "devDependencies": {{{tools}}}}}"#);
+        project(&[("package.json", &text)]).site_from(&[])
+    };
+    assert_has(&with("node").unwrap(), &["\"node build\""]);
+    assert_has(&with("static").unwrap(), &["serve-files build"]);
+    assert_has(with("auto").unwrap_err().hint(), &["write a Dockerfile"]);
+}
