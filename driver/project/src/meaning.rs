@@ -2,7 +2,7 @@
 
 use reconciler_core::{desired::is_variable_name, redact::ends_as_secret};
 
-pub const DEVELOPMENT: &str = "dev devel develop development local debug test tests testing ci";
+pub const DEVELOPMENT: &str = "dev devel develop development local debug test tests testing e2e ci";
 pub const PRODUCTION: &str = "prod production deploy release";
 /// The words in the name of a key that only the application itself uses.
 const OWN_KEY: &str = "access admin app auth base better django flask honeypot key keys nextauth payload refresh secret signing token";

@@ -63,7 +63,10 @@ pub(crate) fn start(
     let code = match image {
         Some(file) => of_dockerfile(file, part, &platforms, facts)?,
         None => of_source(part, facts).map_err(|error| {
-            let other = report::offer(folder, &report::deployment_files(folder));
+            // Those at the top were read already, and are for development.
+            let mut deeper = report::deployment_files(folder);
+            deeper.retain(|path| path.contains('/'));
+            let other = report::offer(folder, &deeper);
             ImportError::hinted(format!("{error}{other}"), error.hint())
         })?,
     };

@@ -386,3 +386,14 @@ fn sveltekit_for_another_platform_is_not_taken_for_a_static_site() {
     assert_has(&with("static").unwrap(), &["serve-files build"]);
     assert_has(with("auto").unwrap_err().hint(), &["write a Dockerfile"]);
 }
+
+#[test]
+fn a_file_for_development_is_not_offered() {
+    let tests = ("compose.e2e.yaml", "services:\n  web: {build: .}");
+    assert_site(&[IMAGE, tests], &["compose.e2e.yaml: not used"], &["--from"]);
+
+    let compose = ("compose.yaml", "services:\n  web: {build: dev, volumes: ['.:/app']}");
+    let files = [("composer.json", "{}"), compose, ("dev/Dockerfile", "FROM php")];
+    let error = project(&files).site_from(&[]).unwrap_err().to_string();
+    assert!(!error.contains("--from"), "{error}");
+}
