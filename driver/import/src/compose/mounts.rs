@@ -73,7 +73,7 @@ pub(super) fn read<'a>(project: &'a Project<'a>) -> Vec<Mounts<'a>> {
     for service in &project.services {
         let list = volumes_of(project, service, &mut known, 0);
         let mut mounts = Mounts { list, ..Mounts::default() };
-        mounts.list.extend(service.node.items_of("tmpfs").iter().map(tmpfs));
+        mounts.list.extend(service.node.items_of("tmpfs").iter().filter_map(tmpfs));
         for section in ["configs", "secrets"] {
             for item in service.node.items_of(section) {
                 mounts.grant(project, section, item);
@@ -337,7 +337,7 @@ fn long(item: &Node) -> Option<Mount<'_>> {
 }
 
 /// An item of `tmpfs`: a path, optionally with a colon and mount options.
-fn tmpfs(item: &Node) -> Mount<'_> {
+fn tmpfs(item: &Node) -> Option<Mount<'_>> {
     let mut parts = item.template().split(':').into_iter();
     let path = parts.next().unwrap_or_default();
     let mut size = None;
@@ -350,9 +350,7 @@ fn tmpfs(item: &Node) -> Mount<'_> {
             _ => options.push(option.written()),
         }
     }
-    let read_only = options.iter().any(|option| option == "ro");
-    options.retain(|option| !matches!(option.as_str(), "ro" | "rw" | ""));
-    Mount { item, source: Source::Tmpfs(size), path, read_only, options }
+    checked(Source::Tmpfs(size), &path, &options.join(","), item)
 }
 
 /// A path on the host. Compose cannot start without one, so an empty variable gets a default.
