@@ -174,7 +174,7 @@ impl File {
         others().filter(|it| !any_has_code || self.has_any(it, CODE)).map(str::to_owned).collect()
     }
 
-    /// A group without an image, such as one that runs PostgreSQL's package, is judged by its name.
+    /// A group without an image, such as `postgres` from a package, is judged by its name.
     fn engine_of(&self, group: &str) -> Option<Engine> {
         match self.text_of(group, "shape.image") {
             Some(image) => Engine::named(meaning::base_name(image)),

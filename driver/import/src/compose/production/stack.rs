@@ -258,7 +258,7 @@ fn keep_running(root: &mut Node, front: &Front, folder: &Folder) {
     }
 }
 
-/// Sets `PGDATA`, so that PostgreSQL writes to its volume whichever version the server pulls.
+/// Sets `PGDATA`, so that the database writes to its volume whichever version the server pulls.
 ///
 /// From version 18, the image wants that volume at `/var/lib/postgresql`, and refuses one at `data` in
 /// that folder. Earlier images put a volume without a name at `data`, which no deploy keeps.
