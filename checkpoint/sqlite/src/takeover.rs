@@ -24,7 +24,13 @@ use super::{
     schema::SchemaError,
     write::event_dedup::EventDedup,
 };
-use crate::{local::paths::StatePaths, position};
+use crate::{
+    local::{
+        paths::StatePaths,
+        run_lock::{directory_id, lasting_ids},
+    },
+    position,
+};
 
 pub(super) struct Taken {
     /// The journal's state, with the new owner's fence.
@@ -78,8 +84,15 @@ pub(super) fn take(
         let (used, event_dedup) = (recovered::used_plans(&tx)?, EventDedup::read(&tx)?);
         recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref(), lowest)?;
         let (controller, fence) = (claim.controller(), recovered.fence);
-        let holder = Holder { controller, machine: claim.machine.clone(), fence };
-        if let Some(held) = operation_lease::take_all(&tx, &holder, is_elected, claim.started)? {
+        let holder =
+            Holder { controller, machine: lasting_ids(&claim.machine, paths.dir()), fence };
+
+        // The run lock proves that an earlier holder on this machine has exited, and an election
+        // proves that of every holder.
+        let directory = directory_id(paths.dir());
+        let is_own = |id: &str| id == claim.machine || Some(id) == directory.as_deref();
+        let has_exited = |machine: &str| is_elected || machine.split_whitespace().any(is_own);
+        if let Some(held) = operation_lease::take_all(&tx, &holder, has_exited, claim.started)? {
             return Ok(Err(OpenError::Leased {
                 dir: paths.dir().to_owned(),
                 lease: Box::new(held),

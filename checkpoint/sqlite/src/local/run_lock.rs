@@ -11,7 +11,7 @@ use std::{
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::Path,
     thread,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use reconciler_model::id::Uuid;
@@ -30,6 +30,24 @@ const LOCK_PAUSE: Duration = Duration::from_millis(15);
 /// Falls back to the kernel's boot id, as in most containers. Empty if neither can be read.
 pub fn this_machine() -> String {
     checkpoint_os::machine_id().or_else(|| checkpoint_os::boot_id().ok()).unwrap_or_default()
+}
+
+/// The ids by which a lease recognises `machine` again, separated by a space.
+///
+/// A boot id does not outlast a reboot, so the state directory `dir` is identified beside it.
+pub(crate) fn lasting_ids(machine: &str, dir: &Path) -> String {
+    let is_boot_id = checkpoint_os::boot_id().is_ok_and(|id| id == machine);
+    match directory_id(dir) {
+        Some(id) if is_boot_id => format!("{machine} {id}"),
+        Some(_) | None => machine.to_owned(),
+    }
+}
+
+/// Differs for each copy of `dir`. `None` if its file system records no time of creation.
+pub(crate) fn directory_id(dir: &Path) -> Option<String> {
+    let metadata = dir.metadata().ok()?;
+    let created = metadata.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(format!("{}-{}", metadata.ino(), created.as_nanos()))
 }
 
 /// The lock of a run, released on drop.

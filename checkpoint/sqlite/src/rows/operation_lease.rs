@@ -104,18 +104,16 @@ pub(crate) fn renew(
 
 /// Takes over the lease of every open operation for `holder`.
 ///
-/// Holding the run lock proves that an earlier holder on this machine has exited. If
-/// `is_elected`, the election proves that of every holder. Returns the first lease that a controller
-/// on another machine still holds, if any.
+/// `has_exited` gets the machine of an earlier holder. Returns the first lease that another controller
+/// may still hold, if any.
 pub(crate) fn take_all(
     conn: &Connection,
     holder: &Holder,
-    is_elected: bool,
+    has_exited: impl Fn(&str) -> bool,
     now: Timestamp,
 ) -> rusqlite::Result<Option<LeaseRow>> {
     for row in open(conn)? {
-        let here = !row.machine.is_empty() && row.machine == holder.machine;
-        let life = if here || is_elected { HolderLife::Gone } else { HolderLife::Unknown };
+        let life = if has_exited(&row.machine) { HolderLife::Gone } else { HolderLife::Unknown };
         let claimed = row.claimed();
         let to = (holder.controller.clone(), holder.fence);
         match reclaim((&claimed, &row.lease), &claimed, to, life, now) {

@@ -122,6 +122,29 @@ fn rebooted_machine_does_not_wait_for_its_own_lease() {
     assert_eq!((taken.lease.fence, taken.lease.until), (journal.fence(), at(BASE_MS + 900_001)));
 }
 
+/// Without `/etc/machine-id`, as on Alpine, a machine has another id after each boot.
+#[test]
+#[cfg(target_os = "linux")]
+fn state_directory_is_recognised_after_a_reboot_but_a_copy_is_not() {
+    let home = home();
+    let dir = home.path().join("run");
+    let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
+    let before = OwnerClaim { machine: boot_id.trim().to_owned(), ..claim() };
+    let (mut journal, _) = open_as(&dir, &before);
+    persist(&mut journal, Commit { at: at(BASE_MS), ..first_commit() }).unwrap();
+    crash(journal);
+    std::fs::remove_file(dir.join("lock")).unwrap();
+
+    let copy = home.path().join("copy");
+    let copied = std::process::Command::new("cp").arg("-a").arg(&dir).arg(&copy).status().unwrap();
+    assert!(copied.success());
+    let refused = Journal::open(&copy, &remote_claim(BASE_MS + 1), Box::new(|| {})).unwrap_err();
+    assert!(matches!(refused, OpenError::Leased { .. }), "{refused:?}");
+
+    let (journal, _) = open_as(&dir, &remote_claim(BASE_MS + 1));
+    assert_eq!(lease(&dir).lease.fence, journal.fence());
+}
+
 #[test]
 fn machine_without_an_id_waits_for_the_lease() {
     let home = home();
