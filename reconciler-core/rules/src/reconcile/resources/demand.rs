@@ -69,7 +69,12 @@ pub fn resource_demand<'a>(
         return ResourceDemand::new(Some(&record.spec), true);
     }
     for group in desired.groups().filter(|group| group.count > 0) {
-        let prior = observed.rollout(&group.group).and_then(|rollout| rollout.prior.as_ref());
+        let rollout = observed.rollout(&group.group);
+        // An update follows a new revision only at the end of the pass. Until then, its rollback
+        // target is not known.
+        in_use |= rollout.is_some_and(|rollout| rollout.target != group.revision);
+
+        let prior = rollout.and_then(|rollout| rollout.prior.as_ref());
         let for_rollback = prior.is_some_and(|prior| lists(&prior.spec));
         // The update of a stopped group lasts until the group is started.
         if lists(&group.spec) || (for_rollback && group.count_on() == 0) {
