@@ -135,6 +135,8 @@ pub(crate) struct Oracle {
     read_entries: usize,
     read_numbers: BTreeSet<u64>,
     has_unread_commit: bool,
+    /// The update of one group may go on after its release has failed in another.
+    has_open_update: bool,
     /// True during the step in which the reports were read.
     pub(super) is_just_read: bool,
     pub(super) history: Vec<HistoryEntry>,
@@ -198,7 +200,7 @@ impl Oracle {
             target = self.target_of(group.as_deref(), *to);
         }
 
-        let began_at_rest = self.is_at_rest();
+        let began_at_rest = self.is_at_rest() && !self.has_open_update;
         let trail = Vec::new();
         let entry = Entry {
             request,
@@ -305,9 +307,15 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         after.retain(|name, _| file.contains_key(name));
     }
 
-    let variable = after.values().next().and_then(|service| service.content.variable);
+    // A rollback of one group withdraws an unfinished `env set` for the whole run, although the other
+    // groups keep that value until the next deploy.
+    let changed = after.iter().find(|(name, new)| {
+        before.get(*name).is_some_and(|old| old.content.variable != new.content.variable)
+    });
+    if let Some((_, service)) = changed {
+        follow_variable(sim, service.content.variable);
+    }
     sim.truth.oracle.push(request, before, after);
-    follow_variable(sim, variable);
 }
 
 fn request_of(sim: &Simulation, written: &Written<'_>) -> Request {
@@ -348,6 +356,8 @@ pub(crate) fn read_reports(sim: &mut Simulation, process: usize, driver: &EventL
     let oracle = &mut sim.truth.oracle;
     oracle.has_unread_commit = false;
     oracle.history = snapshot.releases();
+    oracle.has_open_update =
+        snapshot.shape.groups().any(|group| snapshot.cluster.rollout(&group.group).is_some());
     if sim.defect == Some(Defect::NumberMisreported) {
         for change in oracle.history.iter_mut().flat_map(|listed| &mut listed.groups) {
             change.restores = change.restores.map(|_| 1);
