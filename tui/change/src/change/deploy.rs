@@ -206,6 +206,17 @@ impl Deploy {
         let history = link.query(query::History).await.unwrap_or_default();
         let run = &view.run;
         let own = history.iter().find(|release| Some(release.number) == self.number);
+
+        // This also holds for an earlier release, whose other groups run its code already.
+        let is_untried = |group: &GroupView| group.off > 0 && group.update.is_some();
+        if let Some(open) = own.or(history.last()).filter(|last| last.result == Outcome::InProgress)
+            && !is_held
+            && view.groups.iter().any(is_untried)
+        {
+            let name = name(open);
+            return vec![format!("{run}: {name} stays in progress until the stopped nodes start")];
+        }
+
         let Some(own) = own else {
             let mut lines = Vec::new();
             if !is_held {
@@ -215,11 +226,6 @@ impl Deploy {
             return lines;
         };
 
-        let is_untried = |group: &GroupView| group.off > 0 && group.update.is_some();
-        if !is_held && own.result == Outcome::InProgress && view.groups.iter().any(is_untried) {
-            let name = name(own);
-            return vec![format!("{run}: {name} stays in progress until the stopped nodes start")];
-        }
         if !is_held || own.result == Outcome::Deployed {
             return vec![format!("{run}: {}", success(own, &history))];
         }

@@ -268,6 +268,19 @@ fn a_rollback_of_the_rest_of_a_failed_release_converges() {
 }
 
 #[test]
+fn a_repeated_up_names_the_release_that_waits_for_stopped_nodes() {
+    let world = project();
+    world.expect(0, &["up", "--yes"]);
+    world.expect(0, &["stop", "web", "--yes"]);
+    put(&world, "app/version", "2");
+
+    for _ in 0..2 {
+        let said = world.expect(0, &["up", "--yes"]).err;
+        assert!(said.contains("release 2 stays in progress"), "{said}");
+    }
+}
+
+#[test]
 fn up_names_the_groups_that_started_before_their_secrets_changed() {
     let world = World::new("");
     let group = |name: &str, key: &str| {
