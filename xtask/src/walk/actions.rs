@@ -304,7 +304,7 @@ impl Site {
                     self.deployed_secret = self.project.version;
                 }
             }
-            if self.project.has_env_on_server {
+            if self.project.has_env_on_server && !self.is_reseeding {
                 self.check_seeded_secret()?;
             }
         }

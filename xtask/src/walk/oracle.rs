@@ -220,6 +220,11 @@ impl Site {
         {
             self.expect_running(Promise::NamesWhatRuns, number, Some(group))?;
         }
+
+        // With no code to restore, `--to` can only mean the variables of that release.
+        if to.is_some() && text.contains("without the later changes of `env`") {
+            self.oracle.variable_changes.clear();
+        }
         for number in &self.oracle.variable_changes {
             expect_result(history, *number, &["deployed"])?;
         }

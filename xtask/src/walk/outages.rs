@@ -82,6 +82,7 @@ impl Site {
             self.unset_variable()?;
             self.earlier_value = Value::Unknown;
             self.seeded_secret = None;
+            self.is_reseeding = true;
             self.lost_servers += 1;
             self.oracle = Oracle::default();
         }
@@ -99,6 +100,7 @@ impl Site {
         Promise::KeepsServing.require(now == database, "the database has restarted")?;
         self.machines.install_spare()?;
         self.machines.has_spare = true;
+        self.is_reseeding = false;
         self.deploy_good(false)
     }
 }

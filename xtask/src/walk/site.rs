@@ -22,6 +22,7 @@ use crate::shell::Shell;
 const ROWS: &str = "written after the first deploy\n";
 
 /// A deployed project, and what its user knows about it.
+#[expect(clippy::struct_excessive_bools, reason = "each is a separate fact")]
 pub(super) struct Site {
     pub(super) machines: Machines,
     pub(super) project: Project,
@@ -47,6 +48,9 @@ pub(super) struct Site {
     pub(super) earlier_value: Value,
     /// The version whose secret the run has kept since it has `deploy.env = "server"`.
     pub(super) seeded_secret: Option<Version>,
+    /// True between the loss of the driver's server and the next new code. Only the nodes that have
+    /// survived have the lost secret.
+    pub(super) is_reseeding: bool,
     /// The driver's servers that were lost, each with its record of the replaced secrets.
     pub(super) lost_servers: u32,
     /// The changes that the last command suggested.
@@ -80,6 +84,7 @@ impl Site {
             value: Value::Unset,
             earlier_value: Value::Unknown,
             seeded_secret: None,
+            is_reseeding: false,
             lost_servers: 0,
         })
     }

@@ -139,7 +139,7 @@ pub(super) fn variables_note(
     }
 
     let later = live.origin().releases.split_after(number.unwrap_or(0)).1;
-    let mut later = later.iter().filter(|release| release.groups.contains_key(group));
+    let later = later.iter().filter(|release| release.groups.contains_key(group));
     if !later.clone().any(|release| release.refresh == Some(release::Refresh::Variables)) {
         return note;
     }
@@ -156,7 +156,8 @@ pub(super) fn variables_note(
             change.number
         );
     }
-    if later.any(|release| release.refresh.is_none()) {
+    let releases = &live.origin().releases;
+    if releases.code_of(group) != releases.code_at(group, number.unwrap_or(0)) {
         return format!("{note} The later changes of `env` stay.");
     }
     let differs = live.group(group).is_some_and(|present| {

@@ -86,10 +86,17 @@ fn a_rotation_needs_no_code_and_outlasts_stale_checkouts_and_rollbacks() {
         &ada.expect(0, "levelhead env export app/saved && levelhead plan").out,
         &["No changes"],
     );
-    assert_has(&ada.expect(0, "levelhead rollback --to 1 --yes").err, &["later changes of `env`"]);
+    assert_has(
+        &ada.expect(0, "levelhead rollback --to 1 --yes").err,
+        &["later changes of `env` stay"],
+    );
     assert_eq!(value(&ada, "MODE"), None);
     assert_eq!(value(&ada, "COLOUR").unwrap(), "red");
     assert_eq!(ada.expect(0, "levelhead exec web -- cat version").out, "1");
+
+    // With the same code, only the variables can be meant, although deploys lie between.
+    let plan = ada.expect(0, "levelhead rollback --to 1 --dry-run 2>&1").out;
+    assert_has(&plan, &["without the later changes of `env`"]);
 }
 
 #[test]
