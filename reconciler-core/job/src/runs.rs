@@ -95,7 +95,20 @@ pub fn with_runs(
                         before = &earlier.trials;
                         let slots = new.count.max(u32::try_from(before.len()).unwrap_or(0));
                         shape = shape.with_slots(name, |group| restart_slots(group, slots));
-                        returned(earlier, new)
+                        let back = returned(earlier, new);
+
+                        // Every slot restarts, which must not repeat the trials that are kept.
+                        let kept = if run.kept.is_some() {
+                            before = live.trials(name);
+                            after_rounds(results_of(observed, name, &run), 1)
+                        } else if keeps_finished {
+                            let rounds =
+                                back.missed_rounds.saturating_sub(earlier.run.missed_rounds);
+                            after_rounds(results_of(observed, name, &earlier.run), rounds)
+                        } else {
+                            back.kept
+                        };
+                        JobRun { kept, ..back }
                     }
                     Ok(_) | Err(_) => JobRun { current, ..run },
                 }
@@ -108,7 +121,7 @@ pub fn with_runs(
 
         if let Some((old, last)) = last
             && keeps_finished
-            && (old.revision != current || !run.is_same(&last))
+            && (old.revision != current || run.born > last.born)
         {
             run.kept = results_of(observed, name, &last);
             before = live.trials(name);
@@ -130,6 +143,12 @@ fn results_of(observed: &ClusterState, name: &GroupId, run: &JobRun) -> Option<K
     let has_own =
         history.any(|known| known.finished.values().any(|result| result.work == own.work));
     if has_own { Some(own) } else { run.kept.or(Some(own)) }
+}
+
+/// The same results, once each slot has gone further by `rounds` that repeat nothing.
+fn after_rounds(kept: Option<KeptResults>, rounds: u32) -> Option<KeptResults> {
+    let kept = kept?;
+    Some(KeptResults { missed_rounds: kept.missed_rounds.saturating_add(rounds), ..kept })
 }
 
 /// The number of completed trials that `target` runs again, although `up --keep-finished` would not.

@@ -106,6 +106,27 @@ fn finished_trials_are_kept_through_edits_and_dropped_ones_hold_nothing() {
 }
 
 #[test]
+fn making_up_a_forgotten_resume_repeats_no_finished_trial() {
+    let Some(vast) = Vast::start() else { return };
+    let mut world = vast.world();
+    let script = "echo $LR $(cat $1/model) >>$2/starts; cat version >$1/model\n\
+                  [ $LR = 1 ] || exec sleep 600";
+    vast.write(&world, "", &(job(&world, script) + "at_once = 1\nmatrix.LR = [1, 2]"));
+    world.drive();
+
+    for (version, flags) in [("one", &[][..]), ("two", &["--keep-finished"])] {
+        fs::write(world.dir().join("app/version"), version).unwrap();
+        world.expect(0, &[&["up", "--yes", "--detach"], flags].concat());
+        until_true("its save is home", || read(&world, "results/gpu-1/model") == version);
+    }
+
+    world.expect(0, &["up", "--yes", "--detach", "--resume"]);
+    until_true("it starts again", || read(&world, "starts").lines().count() == 4);
+    assert_eq!(read(&world, "starts"), "1\n2\n2\n2 one\n");
+    world.expect(0, &["down", "--yes"]);
+}
+
+#[test]
 fn trial_that_has_kept_its_machine_through_an_edit_resumes_after_a_preemption() {
     let Some(vast) = Vast::start() else { return };
     let mut world = vast.world();
