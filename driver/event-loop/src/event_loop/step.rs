@@ -262,6 +262,9 @@ impl EventLoop {
             self.run_pass();
             self.answer_releases();
 
+            // The next pass must not give a new attempt its GPU by an old reading.
+            self.gpus.poll(&mut self.cx);
+
             // A new request must not wait for the rest of a burst.
             if !self.inbox.is_empty() {
                 break;

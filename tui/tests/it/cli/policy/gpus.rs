@@ -58,6 +58,25 @@ fn processes_get_their_own_devices_through_an_update_and_top_measures_them() {
 }
 
 #[test]
+fn a_retry_leaves_a_device_that_another_program_has_filled() {
+    let world = local("cat \"$(dirname \"$0\")/usage\"");
+    fs::write(world.dir().join("usage"), "0, 0, 3\n1, 99, 23900\n").unwrap();
+    let script = "printenv CUDA_VISIBLE_DEVICES >>log\n\
+                  printf '0, 99, 23900\\n1, 50, 2000\\n' >usage; test $CUDA_VISIBLE_DEVICES = 1";
+    fs::write(world.dir().join("train.sh"), script).unwrap();
+    write_v2(
+        &world,
+        "[group.job]\nkind = 'job'\nshape.gpus = 1\nboot.command = 'sh train.sh'\n\
+         policy.restart.initial = '10ms'",
+    );
+
+    world.expect(0, UP);
+    assert_eq!(fs::read_to_string(world.dir().join("log")).unwrap(), "0\n1\n");
+    let events = world.expect(0, &["events"]).out;
+    assert!(events.contains("gets GPU 1, on which another program uses 2000 MiB"), "{events}");
+}
+
+#[test]
 fn jobs_take_turns_on_a_listed_device_when_nvidia_smi_fails() {
     let world = local("echo 'no kernel module' >&2; exit 9");
     let groups = format!(
