@@ -90,7 +90,8 @@ impl Home {
         self.show(shown, &deleted)?;
 
         let mut received = self.count(&listed);
-        received.save = self.index.states.newest_proven().and_then(State::name);
+        let states = &self.index.states;
+        received.save = states.newest_proven().and_then(|state| states.name_of(state));
         received.is_new_save = is_new_save;
         received.failed =
             seen.iter().find(|one| !one.is_here).map(|one| one.item.path().to_owned());

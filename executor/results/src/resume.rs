@@ -19,7 +19,6 @@ use crate::{
     restore::{Keep, Order},
     send::send,
     shared,
-    states::State,
     wire::{self, Item, Kind, Listing, Version, by_path, has},
 };
 
@@ -161,7 +160,7 @@ impl Home {
         let states = &self.index.states;
         let is_rejected = states.whole.last().is_some_and(|last| last.is_rejected);
         let fallback = Fallback { fetched_at: self.chosen_at(), is_rejected };
-        let save = states.newest().and_then(State::name);
+        let save = states.newest().and_then(|state| states.name_of(state));
         Resumed {
             fallback: (is_rejected || states.unfinished.is_some()).then_some(fallback),
             save: save.map(|path| Redacted::new(&path.to_string_lossy())),

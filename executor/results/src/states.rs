@@ -59,9 +59,11 @@ impl State {
         Self { items, from: at, until: at, ..Self::default() }
     }
 
-    /// The newest of its large closed files, or the numbered folder around that.
-    pub(crate) fn name(&self) -> Option<PathBuf> {
-        let data = || self.items.iter().filter(|item| item.is_data() && !item.is_open);
+    /// The newest of its large closed files that `other` lacks, or the numbered folder around that.
+    fn name_beside(&self, other: &[Item]) -> Option<PathBuf> {
+        let other = by_path(other);
+        let is_own = |item: &&Item| item.is_data() && !item.is_open && !has(&other, item);
+        let data = || self.items.iter().filter(is_own);
         let largest = data().map(Item::size).max()?;
         let large = data().filter(|item| item.size() >= largest / 2);
         let newest = large.max_by_key(|item| item.modified())?;
@@ -91,6 +93,13 @@ impl States {
 
     pub(crate) fn newest(&self) -> Option<&State> {
         self.whole.iter().rfind(|state| !state.is_rejected)
+    }
+
+    /// Names the save in `state`. A large file that never changes is no save.
+    pub(crate) fn name_of(&self, state: &State) -> Option<PathBuf> {
+        let earlier = self.whole.iter().take_while(|other| !std::ptr::eq(*other, state)).last();
+        let own = earlier.and_then(|earlier| state.name_beside(&earlier.items));
+        own.or_else(|| state.name_beside(&[]))
     }
 
     pub(crate) fn newest_mut(&mut self) -> Option<&mut State> {

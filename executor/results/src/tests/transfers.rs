@@ -150,6 +150,17 @@ fn damaged_part_is_noticed_and_fetched_again() {
 }
 
 #[test]
+fn a_save_is_not_named_after_a_large_file_that_stays_the_same() {
+    let ends = Ends::new();
+    ends.write("a-0/out/distances", &"x".repeat(1_000));
+    ends.write("a-0/out/state", "first");
+    ends.fetch(RUNNING);
+
+    ends.write("a-0/out/state", "other one");
+    assert_eq!(ends.fetch(RUNNING).save.unwrap(), Path::new("state"));
+}
+
+#[test]
 fn save_in_place_replaces_no_file_of_the_last_whole_one() {
     let ends = Ends::new();
     ends.save("a-0", "model optimizer");

@@ -43,6 +43,8 @@ fn line(job: &JobView) -> Option<String> {
     parts.extend(job.resumed_from.iter().map(|save| format!("resumed from {save}")));
     parts.extend(job.newest_save.iter().map(|save| format!("would resume from {save}")));
     parts.extend(job.fallback.map(|fallback| fallback.to_string()));
+    let earlier = job.fallback.and_then(|fallback| fallback.fetched_at);
+    parts.extend(earlier.map(|at| format!("the earlier state was fetched {}", style::time(at))));
     parts.extend(job.problem.clone());
     parts.extend(machine(job));
     if !job.values.is_empty() {
