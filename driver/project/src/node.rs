@@ -122,7 +122,9 @@ impl Package {
             facts.add_command(Declared(MANIFEST), WEB, &line);
         } else if let Some(line) = self.member(folder, facts) {
             facts.add_command(Guessed(MANIFEST), WEB, &line);
-        } else if let Some((_, arguments)) = generator.filter(|_| !needs_adapter) {
+        } else if let Some((_, arguments)) = generator
+            && !needs_adapter
+        {
             found.served = Some((*arguments).to_owned());
         } else if let Some(main) = main.or(folder.first("server.js app.js index.js index.ts")) {
             let program = if manager == "bun" { "bun" } else { "node" };

@@ -190,7 +190,8 @@ impl<'a> Built<'a> {
         let mut args = Value::Absent;
         for entry in self.node.entries_of("args") {
             let value = entry.peek_assigned();
-            let has_credential = value.variables().iter().any(|it| is_credential(&it.name));
+            let has_credential =
+                value.variables().iter().any(|variable| is_credential(&variable.name));
             if entry.key.contains('$') || (!is_site && (entry.is_null() || has_credential)) {
                 return None;
             }

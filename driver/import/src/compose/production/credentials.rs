@@ -96,7 +96,7 @@ pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
     // A store takes any password, also from a file.
     let stores = all.iter().filter(|service| service.role == Role::Store);
     let of_stores: Vec<_> =
-        stores.filter_map(|it| it.peek("secrets")).flat_map(Node::texts).collect();
+        stores.filter_map(|store| store.peek("secrets")).flat_map(Node::texts).collect();
     for secret in root.children_of("secrets") {
         let name = secret.value_at(&["environment"]);
         let is_ours = of_stores.contains(&secret.key.as_str()) && has_word(&name, "password");
@@ -123,7 +123,7 @@ pub(super) fn rewrite(root: &mut Node, folder: &Folder, facts: &mut Facts) {
 
         // An address or a mode may be built into the image. A secret here is mostly a placeholder.
         let args = service.peek_mut("build").map(|build| build.children_of_mut("args"));
-        for entry in args.into_iter().flatten().filter(|it| !meaning::is_secret(&it.key, "")) {
+        for entry in args.into_iter().flatten().filter(|arg| !meaning::is_secret(&arg.key, "")) {
             setting(entry, facts);
         }
     }

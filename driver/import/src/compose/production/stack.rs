@@ -271,7 +271,9 @@ fn keep_postgres_data(node: &mut Node, folder: &Folder) {
         "/var/lib/postgresql" if matches!(major, Some(9..18)) => Some("/var/lib/postgresql/pgdata"),
         _ => None,
     });
-    if let Some(data) = data.filter(|_| !service.has_variable("PGDATA")) {
+    if let Some(data) = data
+        && !service.has_variable("PGDATA")
+    {
         node.put_text(&["environment", "PGDATA"], data);
     }
 }
