@@ -56,7 +56,7 @@ fn is_about_to_start(node: &NodeRecord) -> bool {
         && !node.is_cut_off()
 }
 
-fn is_on(desired: &ClusterShape, slot: &LogicalNodeId) -> bool {
+pub(super) fn is_on(desired: &ClusterShape, slot: &LogicalNodeId) -> bool {
     desired.wanted(slot).is_some_and(|group| !group.power.is_off(slot.index))
 }
 

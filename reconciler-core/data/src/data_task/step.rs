@@ -2,7 +2,7 @@
 
 use alloc::{format, vec::Vec};
 
-use super::nodes::{is_active, is_held, is_in_the_way, nodes_in_the_way};
+use super::nodes::{is_active, is_held, is_in_the_way, is_on, nodes_in_the_way};
 use crate::{
     backup,
     desired::ClusterShape,
@@ -144,6 +144,11 @@ fn of_active(
 ) -> Step {
     let mut stopped = task.slots.iter().filter_map(|slot| observed.record(slot));
     let running = stopped.find(|node| is_active(node));
+
+    // A person has started it again before its stop was sent. It waits for the volume, as the task for it.
+    let is_started = running.is_some_and(|node| is_on(desired, &node.slot) && !node.is_open());
+    let is_late = is_late || is_started;
+
     if work.is_scheduled() {
         // An archive that may be inconsistent is better than none. The backup then counts as failed.
         let waits = running.is_some() || backup::awaits_node(observed, desired, &work.volume);
