@@ -366,6 +366,9 @@ pub struct RollbackReleases {
     pub failed: u64,
     /// The release that the group went back to. A group that the failed release added has none.
     pub restored: Option<u64>,
+    /// True if another long-running group has other code than in that release.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
 }
 
 impl OutstandingView {

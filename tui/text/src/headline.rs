@@ -159,7 +159,7 @@ fn rollback(view: &RunView) -> Option<String> {
     let place = jobs.map(|jobs| format!(" in the job {jobs}")).unwrap_or_default();
 
     // An earlier driver sends no numbers.
-    let Some((item, RollbackReleases { failed, restored })) = latest else {
+    let Some((item, RollbackReleases { failed, restored, partial })) = latest else {
         let groups = names(items.map(|one| one.subject.clone()))?;
         return Some(format!("the update of {groups} failed{place}"));
     };
@@ -169,6 +169,9 @@ fn rollback(view: &RunView) -> Option<String> {
     Some(match restored.zip(group) {
         Some((restored, group)) if group.update.is_some() => {
             format!("{failure}, going back to {restored}")
+        }
+        Some((restored, group)) if partial => {
+            format!("{failure}, {} is back at {restored}", group.group)
         }
         Some((restored, group)) if group.ready > 0 => format!("{failure}, {restored} is serving"),
         Some(_) | None => failure,
@@ -252,6 +255,13 @@ mod tests {
             headline.to_string(),
             "held: rolled back: release 2 failed, 1 is serving; 2 of 2 nodes ready"
         );
+    }
+
+    #[test]
+    fn a_release_that_only_one_group_runs_is_not_serving() {
+        let item = rolled_back(&json!({"failed": 2, "restored": 1, "partial": true}));
+        let headline = Headline::of(&view("held", 2, &item), &Features::default());
+        assert_eq!(headline.causes, ["release 2 failed, web is back at 1"]);
     }
 
     #[test]

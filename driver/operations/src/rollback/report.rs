@@ -8,7 +8,7 @@ use std::sync::Arc;
 use checkpoint::model::record::{ShapeRow, ShapeSource};
 use driver_protocol::{OutstandingKind, OutstandingView, RollbackReleases, legacy};
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, GroupKind},
     id::GroupId,
     release::{Kind, runs_at_deploy},
 };
@@ -35,7 +35,16 @@ fn releases_of(shape: &ClusterShape, name: &GroupId) -> Option<RollbackReleases>
     // A migration keeps the revision that has failed, since going back would run the old one again.
     let live = shape.group(name).and_then(|group| releases.number_of(name, group.revision, failed));
     let whole = releases.last_of(name).and_then(|(rollback, _)| rollback.restores);
-    Some(RollbackReleases { failed, restored: whole.or(live).filter(|number| *number != failed) })
+    let restored = whole.or(live).filter(|number| *number != failed);
+
+    let mut services = shape.groups().filter(|group| group.policy.kind == GroupKind::Service);
+    let partial = whole.is_none()
+        && restored.is_some_and(|number| {
+            services.any(|other| {
+                releases.code_of(&other.group) != releases.code_at(&other.group, number)
+            })
+        });
+    Some(RollbackReleases { failed, restored, partial })
 }
 
 fn state_of(shape: &ClusterShape, name: &GroupId, releases: Option<RollbackReleases>) -> String {
@@ -45,7 +54,7 @@ fn state_of(shape: &ClusterShape, name: &GroupId, releases: Option<RollbackRelea
         return "has failed, so its release was undone".to_owned();
     }
 
-    if let Some(RollbackReleases { failed, restored: Some(restored) }) = releases {
+    if let Some(RollbackReleases { failed, restored: Some(restored), .. }) = releases {
         return format!("still runs release {restored}, because release {failed} failed");
     }
     format!("still runs revision {}, because its update failed", group.revision.short())
