@@ -471,7 +471,11 @@ pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> 
 /// Records the run or the skipped firing that a commit has for the scheduled job.
 fn fired(sim: &mut Simulation, written: &Written<'_>) {
     let Some(shape) = sim.disk.shape().map(|row| Arc::clone(&row.shape)) else { return };
-    let Some(group) = shape.groups().find(|group| group.group.as_str() == CRON) else { return };
+    let Some(group) = shape.groups().find(|group| group.group.as_str() == CRON) else {
+        // A strict rollback has removed the job.
+        sim.truth.is_firing = false;
+        return;
+    };
     let job = Scheduled::Job(group.group.clone());
     let last = |record: &RunRecord| record.timetable.get(&job)?.runs.last().cloned();
     let old = last(written.run_record).unwrap_or_default();

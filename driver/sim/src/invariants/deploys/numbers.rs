@@ -129,7 +129,7 @@ fn rollback_is_exact(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     })?;
 
     // An unfinished `env set` is undone together with the code.
-    if last.began_at_rest && !means_variables(last) {
+    if last.began_at_rest && !means_variables(last) && !has_reloaded_variable(oracle) {
         keeps_variable(last, target)?;
     }
 
@@ -149,6 +149,17 @@ fn rollback_is_exact(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             )
         },
     )
+}
+
+/// True if a file that was read before an `env set` has been applied after it. The variable then belongs
+/// to the code. A server, which has `env set`, never reloads its file.
+fn has_reloaded_variable(oracle: &Oracle) -> bool {
+    let mut reloads = oracle.entries.iter().filter(|entry| entry.request == Request::Reload);
+    reloads.any(|entry| {
+        entry.changed().any(|(name, new)| {
+            entry.before.get(name).is_some_and(|old| old.content.variable != new.content.variable)
+        })
+    })
 }
 
 /// With no code to restore, `--to` can only mean the variables of that release.
@@ -193,6 +204,17 @@ fn must_be_possible(sim: &Simulation) -> bool {
     !has_failure && later.len() <= KEPT
 }
 
+/// True if `rollback` has left a group alone that had the target's code again, with a later variable.
+/// The driver cannot tell that from new code, so it names a release for each group and none for the run.
+fn has_redeployed_group(oracle: &Oracle, rollback: &Entry) -> bool {
+    let Some(target) = rollback.target.map(|index| &oracle.entries[index]) else { return false };
+    rollback.services.iter().any(|(name, service)| {
+        let old = target.services.get(name);
+        rollback.before.get(name) == Some(service)
+            && old.is_some_and(|old| old.content.variable != service.content.variable)
+    })
+}
+
 fn numbers_are_true(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(oracle) = just_read(sim, event) else { return Ok(()) };
     let Some(last) = oracle.entries.last() else { return Ok(()) };
@@ -218,7 +240,10 @@ fn numbers_are_true(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         // Earlier clients print the highest number of a group.
         if matches!(last.request, Request::Rollback { group: None, .. }) && is_whole(oracle, last) {
             let printed = listed.groups.iter().filter_map(|change| change.restores).max();
-            names_run(oracle, printed, last).map_err(|why| format!("`rollback` names {why}"))?;
+            if listed.restores.is_some() || !has_redeployed_group(oracle, last) {
+                names_run(oracle, printed, last)
+                    .map_err(|why| format!("`rollback` names {why}"))?;
+            }
             names_run(oracle, oracle.returns_to, last)
                 .map_err(|why| format!("the plan of `rollback` names {why}"))?;
         }
@@ -239,13 +264,10 @@ fn numbers_are_true(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         names_group(oracle, number, group, last).map_err(|why| format!("`status` names {why}"))?;
     }
 
-    if !is_whole(oracle, last) {
-        return Ok(());
-    }
-
     // The headline has the numbers of the latest failure.
-    let latest = oracle.failures.iter().map(|(_, releases)| (releases.failed, releases.restored));
-    let serving = latest.max().and_then(|(_, restored)| restored);
+    let failures = oracle.failures.iter().map(|(_, releases)| releases);
+    let latest = failures.max_by_key(|releases| (releases.failed, releases.restored));
+    let serving = latest.filter(|releases| !releases.partial).and_then(|whole| whole.restored);
     names_run(oracle, serving, last).map_err(|why| format!("`status` calls serving {why}"))
 }
 

@@ -186,6 +186,12 @@ impl Oracle {
             |index: &usize| self.result_of(&self.entries[*index]) == Some(Outcome::Superseded);
         let mut earlier = last.trail.iter().rev().skip(1).copied().filter(|at| !is_superseded(at));
         let Some(group) = group else {
+            // Only the groups of the last deploy go back, so others may keep the code of a skipped one.
+            let skipped = last.trail.iter().rev().skip(1).take_while(|index| is_superseded(index));
+            let mut changed = skipped.flat_map(|index| self.entries[*index].changed());
+            if changed.any(|(name, _)| last.changed().all(|(own, _)| own != name)) {
+                return None;
+            }
             return earlier.next().filter(|_| self.is_at_rest() || last.request.is_deploy());
         };
 
