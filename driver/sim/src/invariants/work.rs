@@ -260,6 +260,12 @@ fn drained_at_gateways(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if call.kind != CommandKind::CancelBootstrap {
         return Ok(());
     }
+
+    // A strict rollback to a run without groups removes the gateways together with the nodes.
+    if sim.disk.shape().is_some_and(|row| row.shape.groups().next().is_none()) {
+        return Ok(());
+    }
+
     for (host, gateway) in &sim.site.gateways {
         sim.coverage.count_if(
             !is_excused(sim, call.process, host)

@@ -204,14 +204,17 @@ fn must_be_possible(sim: &Simulation) -> bool {
     !has_failure && later.len() <= KEPT
 }
 
-/// True if `rollback` has left a group alone that had the target's code again, with a later variable.
+/// True if a later deploy has given a group the code of the target again, and its variable has changed.
 /// The driver cannot tell that from new code, so it names a release for each group and none for the run.
 fn has_redeployed_group(oracle: &Oracle, rollback: &Entry) -> bool {
-    let Some(target) = rollback.target.map(|index| &oracle.entries[index]) else { return false };
-    rollback.services.iter().any(|(name, service)| {
-        let old = target.services.get(name);
-        rollback.before.get(name) == Some(service)
-            && old.is_some_and(|old| old.content.variable != service.content.variable)
+    let Some(index) = rollback.target else { return false };
+    let deploys = oracle.entries[index + 1..].iter().filter(|entry| entry.request.is_deploy());
+
+    deploys.flat_map(Entry::changed).any(|(name, again)| {
+        let both = oracle.entries[index].services.get(name).zip(rollback.services.get(name));
+        both.is_some_and(|(old, now)| {
+            old.content.code == again.content.code && old.content.variable != now.content.variable
+        })
     })
 }
 
