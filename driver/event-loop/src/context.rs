@@ -45,6 +45,15 @@ impl Context {
         (self.clock)()
     }
 
+    /// Asks for a pass if the last release has no stored result. One that changes no node has ended at
+    /// once, and nothing else would start the pass that stores that.
+    pub(crate) fn follow_release(&mut self) {
+        let last = self.controller.shape().origin().releases.list.last();
+        if last.is_some_and(|release| self.controller.cluster().result_of(release).is_none()) {
+            self.facts.request_pass();
+        }
+    }
+
     /// Submits a commit that the controller has just built, with the resources that have changed.
     pub fn submit(&mut self, mut commit: Commit) -> Ticket {
         let features = self.features.all();

@@ -311,7 +311,7 @@ impl Reload {
             Confirming::Done(confirmed) => {
                 if !confirmed.commit.is_empty() {
                     cx.submit(confirmed.commit);
-                    cx.facts.request_pass();
+                    cx.follow_release();
                 }
                 // A window that has closed meanwhile defers the file.
                 Preparations::end(cx, release, None);

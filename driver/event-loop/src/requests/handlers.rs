@@ -136,8 +136,7 @@ pub(crate) fn apply(
             let view = Accepted { generation: confirmed.generation, plan };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
-            // A release that changes no node has ended at once, and only a pass stores that.
-            cx.facts.request_pass();
+            cx.follow_release();
             cx.dispatcher.stop_without_grace(killed_by(&change, cx.controller.shape()));
             if matches!(change.edit, Edit::File { .. } | Edit::Restart { .. } | Edit::Start { .. })
             {
