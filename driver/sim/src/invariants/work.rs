@@ -13,6 +13,7 @@ use reconciler_core::{
         gateways::{Health, Machine},
     },
     reconcile::serving,
+    release::Kind,
     run_record::TaskStage,
 };
 
@@ -261,8 +262,11 @@ fn drained_at_gateways(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     }
 
-    // A strict rollback to a run without groups removes the gateways together with the nodes.
-    if sim.disk.shape().is_some_and(|row| row.shape.groups().next().is_none()) {
+    // A strict rollback to a release without the site removes the gateways together with the nodes.
+    if let Some(row) = sim.disk.shape()
+        && row.shape.services().next().is_none()
+        && row.shape.origin().releases.list.last().is_some_and(|last| last.kind == Kind::Rollback)
+    {
         return Ok(());
     }
 
