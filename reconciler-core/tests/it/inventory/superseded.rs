@@ -98,6 +98,28 @@ fn reappeared_resource_is_destroyed_once() {
     assert!(reconcile(&state, &shape, at(2)).reasons.is_empty());
 }
 
+/// A power loss has undone the removal of the second attempt, and the third is lost.
+#[test]
+fn exited_resource_in_the_way_is_destroyed_before_the_new_lease() {
+    let shape = shape(&[("web", 1)]);
+    let mut record = third(&shape, "web-0");
+    record.stage = stage(StageName::New);
+    let mut back = of(&record, 2, "back");
+
+    // One that runs may be all that the slot has.
+    let mut running = state([record.clone()]);
+    list(&mut running, provider(), vec![back.clone()], 1);
+    assert!(reconcile(&running, &shape, at(1)).is_empty());
+
+    back.site.spent = true;
+    let mut state = state([record]);
+    list(&mut state, provider(), vec![back], 1);
+    assert_eq!(pass(&mut state, &shape, 1), []);
+    assert_eq!(pass(&mut state, &shape, 1), [(AttemptSide::Second, "DestroyLease".to_owned())]);
+    let plan = reconcile(&state, &shape, at(1));
+    assert_eq!(plan.reasons[0].1.rung, Rule::AwaitSecondGone(AttemptOrdinal::new(2)));
+}
+
 /// This includes a pass that was triggered by another slot.
 #[test]
 fn reappeared_resource_is_found_among_steady_slots() {

@@ -123,7 +123,9 @@ impl<'a> GroupView<'a> {
         count(self.records(), may_own) + self.beside()
     }
 
-    fn name_conflicts(&self) -> impl Iterator<Item = (&'a ProviderName, &'a OwnedLease)> {
+    pub(super) fn name_conflicts(
+        &self,
+    ) -> impl Iterator<Item = (&'a ProviderName, &'a OwnedLease)> {
         self.group().into_iter().flat_map(|group| group.orphans())
     }
 
@@ -412,6 +414,15 @@ impl<'a> GroupView<'a> {
         let (owning, orphans) = (self.owning(), self.orphans());
         if let Some(rule) = self.occupied(record) {
             return wait(rule, None);
+        }
+        if let Some(old) = second(record)
+            && old
+                .deletion
+                .is_some_and(|it| it.reason == reconciler_core::observed::DeleteReason::Superseded)
+            && (&old.spec.provider, old.spec.site()) == (&record.spec.provider, record.spec.site())
+            && !old.is_destroyed()
+        {
+            return wait(Rule::AwaitSecondGone(old.attempt.ordinal), None);
         }
         let surge = if beside { self.surge() } else { 0 };
         let room = if beside { &mut self.spare } else { &mut self.room };

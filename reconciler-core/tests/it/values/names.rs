@@ -226,5 +226,5 @@ fn surplus_is_described_with_numbers() {
         "no room in its group: 2 managed and 1 orphaned, limit 3"
     );
     let back = Rule::CameBack(AttemptOrdinal::new(4));
-    assert_eq!(back.to_string(), "ready; removing the reappeared lease of attempt 4");
+    assert_eq!(back.to_string(), "removing the reappeared lease of attempt 4");
 }

@@ -61,12 +61,12 @@ impl fmt::Display for Rule {
             Self::UpdatePaused => f.write_str("outdated; the update is paused"),
             Self::AwaitOthersGone { left } => write!(f, "waiting for {left} old node(s) to stop"),
             Self::AwaitCandidate(n) => write!(f, "outdated; serving until attempt {n} takes over"),
-            Self::AwaitSecondGone(n) => write!(f, "destroyed; waiting for surge attempt {n}"),
+            Self::AwaitSecondGone(n) => write!(f, "waiting until attempt {n} is gone"),
             Self::Candidate => f.write_str("outdated; starting its replacement first"),
             Self::Observing => f.write_str("ready; waiting for the update's observation time"),
             Self::Verifying => f.write_str("ready; final inspection before it takes over"),
             Self::Promote => f.write_str("passed all checks; taking over"),
-            Self::CameBack(n) => write!(f, "ready; removing the reappeared lease of attempt {n}"),
+            Self::CameBack(n) => write!(f, "removing the reappeared lease of attempt {n}"),
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::{
     desired::HookPoint,
     effect::CommandKind,
     id::ResourceId,
-    observed::{AttemptSide, NodeRecord},
+    observed::{AttemptSide, DeleteReason, NodeRecord},
     placement::volume_elsewhere,
     reconcile::{
         explain::reason::Rule,
@@ -33,6 +33,7 @@ pub(crate) fn obstacle(
                 .or_else(|| group.unmet_dependencies(record))
                 .or_else(|| away_from_volume(record, group))
                 .or_else(|| occupied(record, group))
+                .or_else(|| behind_earlier_lease(record).map(Obstacle::from))
                 .or_else(|| exclusive::taken(record, group).map(Obstacle::from))
                 .or_else(|| trials::take_lease(group))
                 .or_else(|| take_room(side, group).map(Obstacle::from)),
@@ -85,6 +86,20 @@ fn take_room(side: AttemptSide, group: &mut GroupContext<'_>) -> Option<Rule> {
 pub(crate) fn occupied(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Obstacle> {
     let orphan = group.observed.group(&group.name)?.squatter(record)?;
     Some(Rule::Occupied(record.spec.provider.clone(), orphan.description()).into())
+}
+
+/// Blocks a lease while that of an earlier attempt is being removed from the same place. The earlier
+/// one still has the slot's data, so the new one would start without it.
+fn behind_earlier_lease(record: &NodeRecord) -> Option<Rule> {
+    let earlier = &record.second.as_ref()?.record;
+    let is_superseded = earlier.deletion?.reason == DeleteReason::Superseded;
+    let is_here =
+        earlier.spec.provider == record.spec.provider && earlier.spec.site() == record.spec.site();
+
+    if !is_superseded || !is_here || earlier.is_destroyed() {
+        return None;
+    }
+    Some(Rule::AwaitSecondGone(earlier.attempt.ordinal))
 }
 
 /// Blocks new leases at the revision of a stalled update. Existing ones continue.

@@ -4,6 +4,9 @@
 //! an earlier attempt number, and its fence must not predate the journal's knowledge of the slot.
 //! Attempt numbers are never reused, so such a resource cannot be the current node. Any other
 //! resource is an orphan and is left to the operator.
+//!
+//! It is normally destroyed once the current attempt is ready. A power loss can also undo the removal
+//! of a process's lease. That has exited and takes the slot's name, so it goes before the new lease.
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
 
@@ -13,7 +16,7 @@ use crate::{
     fold::Returned,
     id::{AttemptId, AttemptOrdinal, ProviderName, Uuid},
     limits,
-    observed::{GroupState, NodeRecord, ProviderMetadata},
+    observed::{GroupState, NodeRecord, NodeStage, ProviderMetadata},
 };
 
 /// The resources to destroy in a group, by slot index. At most one per slot and pass.
@@ -21,9 +24,12 @@ pub(crate) fn of(state: &GroupState, run: Uuid) -> BTreeMap<u32, Box<Returned>> 
     let mut found = BTreeMap::new();
     for (provider, owned) in state.orphans().filter(|(_, owned)| !owned.site.unproven) {
         let index = owned.slot.index;
-        let record = state.record(index).filter(|record| serves_alone(record, owned));
-        let former = record.and_then(|record| former(record, provider, owned, run));
-        if let Some(spec) = former {
+        let Some(record) = state.record(index) else { continue };
+        if !may_remove(record, provider, owned) {
+            continue;
+        }
+
+        if let Some(spec) = former(record, provider, owned, run) {
             let returned = Returned { spec, lease: owned.lease.clone() };
             found.entry(index).or_insert_with(|| Box::new(returned));
         }
@@ -31,16 +37,21 @@ pub(crate) fn of(state: &GroupState, run: Uuid) -> BTreeMap<u32, Box<Returned>> 
     found
 }
 
-/// True if the current attempt is ready and idle, and the resource has a fence that the journal
-/// knows for this slot.
-fn serves_alone(record: &NodeRecord, owned: &OwnedLease) -> bool {
-    let lease = record.stage.lease();
-    let alone = record.second.is_none() && record.hold.is_none() && !record.is_open();
-    let known = record
-        .begun
-        .zip(lease)
-        .is_some_and(|(begun, lease)| (begun..=lease.fence).contains(&owned.fence));
-    record.is_ready() && alone && known
+/// True if the slot is idle and does not need the resource, whose fence the journal knows.
+fn may_remove(record: &NodeRecord, provider: &ProviderName, owned: &OwnedLease) -> bool {
+    if record.second.is_some() || record.hold.is_some() || record.is_open() {
+        return false;
+    }
+    if record.begun.is_none_or(|begun| owned.fence < begun) {
+        return false;
+    }
+
+    if matches!(record.stage, NodeStage::New) {
+        let site = owned.lease.handle.get(ProviderMetadata::SITE);
+        let is_in_the_way = record.spec.provider == *provider && record.spec.site() == site;
+        return owned.site.spent && is_in_the_way && record.deletion.is_none();
+    }
+    record.is_ready() && record.stage.lease().is_some_and(|lease| owned.fence <= lease.fence)
 }
 
 /// The spec of the earlier attempt that `owned` belongs to, if any.

@@ -196,3 +196,33 @@ fn stop_covers_a_workload_unknown_to_the_restored_journal() {
     verb("start");
     assert!(world.state().join("providers/process/web-0.1").exists());
 }
+
+/// A power loss can undo the removal of a lease, and the creation of the next one.
+#[test]
+fn lease_whose_removal_was_undone_goes_and_leaves_its_data_to_the_next() {
+    let file = |version: u32| {
+        let command =
+            format!(r#"["sh", "-c", "echo {version} >>{{data}}/starts; exec sleep 86391"]"#);
+        group("web", 1, &command)
+    };
+    let world = World::new(&file(1));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    let (leases, saved) = (world.state().join("providers/process"), world.dir().join("saved"));
+    let mut copy = std::process::Command::new("cp");
+    assert!(copy.arg("-a").arg(leases.join("web-0.1")).arg(&saved).status().unwrap().success());
+    world.write(&file(2));
+    world.expect(0, &["up", "--yes", "FILE"]);
+
+    kill(world.pids()["web-0"]);
+    until_true("it has ended", || world.alive().is_empty());
+    until_true("its lease is gone", || std::fs::remove_dir_all(leases.join("web-0.2")).is_ok());
+    std::fs::rename(saved, leases.join("web-0.1")).unwrap();
+
+    let mut world = world;
+    world.drive();
+    until_true("a third node has the slot's data", || {
+        std::fs::read_to_string(leases.join("data/web-0/starts")).unwrap() == "1\n2\n2\n"
+    });
+    world.until_state("converged");
+    assert!(orphan(&world).is_null() && !leases.join("web-0.1").exists());
+}
