@@ -183,6 +183,13 @@ pub(crate) fn one_lease(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let surges = group.is_some_and(|group| group.policy.update.surge(group.count.max(1)) > 0)
         || sim.history.surging.contains(&call.step);
     sim.coverage.count_if(mine > usize::from(surges));
+
+    // It still has the slot's data.
+    let earlier = record(sim, call).and_then(|record| record.second.as_ref());
+    let earlier = earlier.and_then(|second| sim.resources.of_attempt(second.record.attempt.uuid));
+    unless(earlier.is_some_and(|lease| lease.origin == Origin::Returned), || {
+        format!("{} gets a lease beside one that has returned", call.slot)
+    })?;
     unless(mine > 1 + usize::from(surges), || format!("{} has {mine} leases", call.slot))
 }
 

@@ -157,6 +157,10 @@ pub enum Action {
     /// A host becomes unreachable. Its nodes keep running.
     HostDown(String),
     HostUp(String),
+    /// A slot loses its leases, and the one that it has removed last returns.
+    PowerLoss(String),
+    /// The cluster replaces the workload of a slot, on the same lease.
+    Evict(String),
     /// No driver reaches the gateway of a host for this many milliseconds.
     GatewayCutOff(String, u64),
     /// The gateway of a host loses its table.

@@ -39,14 +39,7 @@ pub(crate) fn inject(sim: &mut Simulation, input: &Input) {
             let fault = ProbeFault { until, mute: matches!(input, Input::Mute(..)) };
             sim.resources.probe_faults.insert(slot.clone(), fault);
         }
-        Input::Vanish(slot) => {
-            sim.attachments.vanish(slot);
-            for id in sim.resources.of_slot(slot) {
-                if let Some(resource) = sim.resources.leases.remove(&id) {
-                    sim.history.causes.insert(resource.attempt);
-                }
-            }
-        }
+        Input::Vanish(slot) => vanish(sim, slot),
         Input::Foreign(group, index) => foreign(sim, group, *index),
         Input::Clock(length) => {
             sim.skew = sim.skew.saturating_add(*length);
@@ -90,9 +83,36 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
         visible_at: 0,
         origin: Origin::Foreign,
         is_stopped: false,
+        evictions: 0,
         handle: ProviderMetadata::default(),
     };
     sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
+}
+
+fn vanish(sim: &mut Simulation, slot: &str) {
+    sim.attachments.vanish(slot);
+    for id in sim.resources.of_slot(slot) {
+        if let Some(resource) = sim.resources.leases.remove(&id) {
+            sim.history.causes.insert(resource.attempt);
+        }
+    }
+}
+
+fn lose_power(sim: &mut Simulation, slot: &str) {
+    vanish(sim, slot);
+    if let Some((id, lease)) = sim.resources.removed.remove(slot) {
+        let returned = Resource { origin: Origin::Returned, session: None, ..lease };
+        sim.resources.leases.insert(id, returned);
+    }
+}
+
+fn evict(sim: &mut Simulation, slot: &str) {
+    for lease in sim.resources.leases.values_mut() {
+        if lease.slot.to_string() == slot && lease.runs() {
+            lease.evictions += 1;
+            *sim.truth.host_restarts.entry(lease.attempt).or_default() += 1;
+        }
+    }
 }
 
 /// Applies an action of a script.
@@ -102,6 +122,8 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
             sim.resources.down.insert(host.clone());
             truth::cut_off(sim, host);
         }
+        Action::PowerLoss(slot) => lose_power(sim, slot),
+        Action::Evict(slot) => evict(sim, slot),
         Action::Load(load) => sim.truth.loads.push((sim.wall(), *load)),
         Action::HostUp(host) => super::hosts::come_back(sim, host),
         Action::GatewayCutOff(host, length) => {

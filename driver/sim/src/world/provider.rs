@@ -272,6 +272,7 @@ fn create(
         visible_at: context.now + context.hidden_ms,
         origin: if context.known { Origin::Ours } else { Origin::Stray },
         is_stopped: false,
+        evictions: 0,
         handle,
     });
     Leased { lease: resource.facts(&id), endpoint: None }
@@ -400,6 +401,10 @@ impl Provider for SimProvider {
             || (),
             |resources, _| {
                 let gone = resources.leases.remove(lease.id.as_str());
+                if let Some(gone) = &gone {
+                    let entry = (lease.id.to_string(), gone.clone());
+                    resources.removed.insert(gone.slot.to_string(), entry);
+                }
                 if let Some(gone) = gone
                     && self.defect.is_some_and(Defect::leaks_leases)
                 {

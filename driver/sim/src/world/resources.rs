@@ -34,6 +34,8 @@ pub(crate) enum Origin {
     Stray,
     /// By something else, with the run's labels.
     Foreign,
+    /// By a power loss, which has undone its removal. It has exited.
+    Returned,
 }
 
 /// A resource at a provider.
@@ -51,6 +53,8 @@ pub(crate) struct Resource {
     pub(crate) origin: Origin,
     /// True for a rented machine that is off, and keeps its disk.
     pub(crate) is_stopped: bool,
+    /// How often its cluster has replaced its workload.
+    pub(crate) evictions: u32,
     /// The facts that the provider reports with the lease: its host and its price.
     pub(crate) handle: ProviderMetadata,
 }
@@ -62,6 +66,11 @@ impl Resource {
             (None, _) => WorkloadState::Absent,
             (Some(_), Some(status)) => {
                 WorkloadState::Exited { status: status.clone(), tail: Redacted::default() }
+            }
+            (Some(session), None) if self.evictions > 0 => {
+                let pod = format!("pod-{}", self.evictions);
+                let workload = handle(session).with_mark(&pod, true).with_host_restarts(0);
+                WorkloadState::Running { workload }
             }
             (Some(session), None) => WorkloadState::Running { workload: handle(session) },
         }
@@ -94,7 +103,7 @@ impl Resource {
             lease: self.facts(id),
             endpoint: None,
             workload: self.workload(),
-            site: Site::default(),
+            site: Site { spent: self.origin == Origin::Returned, ..Site::default() },
         }
     }
 }
@@ -104,6 +113,8 @@ impl Resource {
 pub(crate) struct Resources {
     /// By lease ID.
     pub(crate) leases: BTreeMap<String, Resource>,
+    /// The ID and the lease that each slot has removed last.
+    pub(crate) removed: BTreeMap<String, (String, Resource)>,
     /// The lease of each attempt that has got or given away a machine.
     pub(crate) handed_over: BTreeMap<Uuid, String>,
     /// The attempt under which the provider still lists a lease, until its new one has claimed it.

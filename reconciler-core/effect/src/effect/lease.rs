@@ -102,7 +102,11 @@ impl ProviderMetadata {
     /// The name of the site that the lease is on, for a provider that has sites.
     pub const SITE: &str = "site";
 
-    /// An entry of a listed lease: how often its host has restarted it under a standing order.
+    /// Marks a workload that its cluster restarts and probes, with the probes that it started with.
+    #[doc(hidden)]
+    pub const SELF_HEALING: &str = "self-healing";
+    /// An entry of a listed lease: how often its host has restarted it under a standing order. In a
+    /// workload that heals itself, it counts the restarts since its cluster last replaced it.
     #[doc(hidden)]
     pub const HOST_RESTARTS: &str = "host-restarts";
     /// An entry of a listed lease: the number of its attempt.
@@ -150,6 +154,18 @@ impl ProviderMetadata {
     #[doc(hidden)]
     pub fn host_restarts(&self) -> u32 {
         self.get(Self::HOST_RESTARTS).and_then(|count| count.parse().ok()).unwrap_or(0)
+    }
+
+    /// The fewest restarts that turn the workload `known` into this one. Zero if it counts none.
+    #[doc(hidden)]
+    pub fn restarts_since(&self, known: &Self) -> u32 {
+        if self.get(Self::HOST_RESTARTS).is_none() {
+            return 0;
+        }
+        if self.with_host_restarts(0) == known.with_host_restarts(0) {
+            return self.host_restarts().saturating_sub(known.host_restarts());
+        }
+        self.host_restarts().saturating_add(1)
     }
 
     /// True if the lease has slot data, whether or not the spec of its node shows that.

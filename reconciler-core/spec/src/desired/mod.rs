@@ -63,6 +63,8 @@ pub use secret::{SecretRef, SecretRefError, is_variable_name};
 #[doc(hidden)]
 pub use settings::autoscale::{Autoscale, ScaleLimit, Scaling};
 #[doc(hidden)]
+pub use settings::container::pods::NeedsDriver;
+#[doc(hidden)]
 pub use settings::notify::{Notify, NotifyEvent, Webhook};
 pub use settings::{
     attachments::{NetworkAttachment, VolumeMount},

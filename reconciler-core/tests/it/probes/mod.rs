@@ -4,3 +4,4 @@ mod changed;
 mod limits;
 mod plans;
 pub(crate) mod results;
+mod self_healing;

@@ -155,7 +155,7 @@ fn orders_are_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 }
 
 fn restarts_are_folded(sim: &Simulation, event: &Event<'_>) -> CheckResult {
-    if !is_settled_with_orders(sim, event) {
+    if !matches!(event, Event::Settled { .. }) {
         return Ok(());
     }
     for lease in sim.resources.leases.values().filter(|one| !sim.resources.is_down(one.host())) {

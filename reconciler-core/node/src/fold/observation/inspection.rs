@@ -157,8 +157,16 @@ fn absent_after_effect(
 
 /// Handles an existing attempt while the outcome of a command is unknown.
 fn resolve(node: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen: Inspection) {
-    let Inspection::Present { lease, endpoint, workload, hook: _ } = seen else { return };
+    let Inspection::Present { lease, endpoint, mut workload, hook: _ } = seen else { return };
     let stage = node.record.stage.clone();
+
+    // A workload that its cluster is about to restart has not been stopped.
+    if command == CommandKind::CancelBootstrap
+        && matches!(workload, WorkloadState::Exited { .. })
+        && let Some(known) = node.record.self_healing_workload()
+    {
+        workload = WorkloadState::Running { workload: known.clone() };
+    }
 
     // Seeing the lease does not settle a command that acts on the workload.
     let needs_workload = match command {

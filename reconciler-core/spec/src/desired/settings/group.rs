@@ -62,6 +62,10 @@ pub struct GroupSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub trials: Vec<super::job::Trial>,
+    /// The `kubernetes.disruption_budget` that replaces the one in the spec. Zero is none.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub edited_budget: Option<u32>,
 }
 
 /// Options of an HTTP or TCP probe. A TCP probe uses only `host`.
@@ -124,6 +128,7 @@ impl GroupSettings {
             self.time_limit.map(|limit| ("time-limit-ms", Canon::num(limit.get()))),
             self.judge_for.map(|time| ("judge-for-ms", Canon::num(time.get()))),
             self.canary.map(|nodes| ("canary", Canon::num(nodes.into()))),
+            self.edited_budget.map(|pods| ("disruption-budget", Canon::num(pods.into()))),
             self.max_errors.map(|limit| ("max-errors", Canon::text(&format!("{limit}")))),
         ];
         Canon::object(probes.chain(limit).chain(surge).chain(optional.into_iter().flatten()))

@@ -115,7 +115,7 @@ impl ClusterShape {
     /// changed.
     #[must_use]
     pub fn with_live_edits_of(&self, live: &Self) -> Self {
-        let shape = self.with_release_of(live).with_scale_of(live);
+        let shape = self.with_release_of(live).with_budgets_of(live).with_scale_of(live);
         let shape = shape.with_migrations_of(live).with_rounds_of(live).with_redeploys_of(live);
         let shape =
             shape.with_migration_surge_of(live).with_firings_of(live).with_one_offs_of(live);

@@ -4,5 +4,6 @@ mod callers;
 mod commands;
 pub(crate) mod health;
 pub(crate) mod mount;
+pub(crate) mod pods;
 pub(crate) mod settings;
 mod words;
