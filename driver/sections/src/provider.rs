@@ -289,7 +289,11 @@ fn flatten(
     let whole =
         if value.span().start >= key.end { key.start..value.span().end } else { key.clone() };
     spans.insert(path.to_owned(), whole);
-    if let DeValue::Table(table) = value.get_ref() {
+
+    // A Pod's spec stays whole, because its labels have dots in their names.
+    if let DeValue::Table(table) = value.get_ref()
+        && path != "driver_spec"
+    {
         for (name, value) in table {
             let path = format!("{path}.{}", name.get_ref());
             flatten(&path, &name.span(), value, options, spans);

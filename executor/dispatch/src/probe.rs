@@ -128,16 +128,47 @@ async fn run_probe(
         return unknown("the driver is shutting down");
     };
     let timeout = Duration::from_millis(probing.probe.timeout.get());
-    let ProbeCheck::Exec { argv } = &probing.probe.check else {
+    let answer = if let ProbeCheck::Exec { argv } = &probing.probe.check {
+        provider_probe(shared, throttled, probing, argv.clone(), timeout).await
+    } else {
         let answer = network_probe(throttled, probing, options, timeout).await;
-        return answer.unwrap_or_else(ProbeAnswer::Unknown);
+        answer.unwrap_or_else(ProbeAnswer::Unknown)
     };
+
+    if probing.lease.handle.get(INDIRECT_PORTS).is_none() || probing.probe.is_engine_health() {
+        return answer;
+    }
+
+    let ask_cluster = || provider_probe(shared, throttled, probing, Vec::new(), timeout);
+    match (probing.kind, matches!(answer, ProbeAnswer::Failed(_))) {
+        // A cluster sends traffic by its own verdict, which a sidecar or a load balancer may delay.
+        (ProbeKind::Readiness, false) => match ask_cluster().await {
+            ProbeAnswer::Passed => answer,
+            verdict @ (ProbeAnswer::Failed(_) | ProbeAnswer::Unknown(_)) => verdict,
+        },
+        // A node that its cluster is moving to another machine does not hang.
+        (ProbeKind::Liveness, true) => match ask_cluster().await {
+            verdict @ ProbeAnswer::Unknown(_) => verdict,
+            ProbeAnswer::Passed | ProbeAnswer::Failed(_) => answer,
+        },
+        (ProbeKind::Startup | ProbeKind::Readiness | ProbeKind::Liveness, _) => answer,
+    }
+}
+
+/// Has the provider run `argv`. Without a command, it gives its backend's verdict.
+async fn provider_probe(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    probing: &Probing,
+    argv: Vec<String>,
+    timeout: Duration,
+) -> ProbeAnswer {
     let mut call = ProbeCall {
         request: probing.request.clone(),
         lease: probing.lease.clone(),
         workload: probing.workload.clone(),
         kind: probing.kind,
-        argv: argv.clone(),
+        argv,
         timeout,
     };
     let provider = Arc::clone(&throttled.provider);

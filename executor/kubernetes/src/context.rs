@@ -33,7 +33,10 @@ use super::{
     names,
     resource::traffic::Traffic,
 };
-use crate::resource::{defects::Defects, groups::Groups};
+use crate::{
+    resource::{defects::Defects, groups::Groups},
+    set::repair::Sets,
+};
 
 /// The time after which a wait asks the server, in case the watch is down.
 const RECHECK: Duration = Duration::from_secs(5);
@@ -50,10 +53,11 @@ pub(crate) struct Cluster {
     pub(super) traffic: Traffic,
     pub(super) meters: Meters,
     pub(super) groups: Groups,
+    pub(super) sets: Sets,
     pub(super) defects: Defects,
     pub(super) images: Locks,
     /// The provider's name, which tells apart two providers of a run in one namespace.
-    name: String,
+    pub(super) name: String,
     fence: FenceFile,
 }
 
@@ -73,6 +77,7 @@ impl Cluster {
             traffic: Traffic::default(),
             meters: Meters::default(),
             groups: Groups::default(),
+            sets: Sets::default(),
             defects: Defects::default(),
         }
     }
@@ -84,6 +89,11 @@ impl Cluster {
 
     pub(super) fn selector(&self, run: Uuid) -> String {
         format!("{}={run},{}={}", names::RUN, names::PROVIDER, self.name)
+    }
+
+    /// The desired shape, once a driver has given it.
+    pub(super) fn shape(&self) -> Option<Arc<ClusterShape>> {
+        self.resources.get()?.live_shape()
     }
 
     /// The groups of `shape` that may have nodes on this provider.

@@ -1,13 +1,14 @@
-//! Internal: the `kubernetes` provider, where each node is a bare Pod in one namespace.
+//! Internal: the `kubernetes` provider, where each node is a Pod in one namespace.
 //!
 //! A Pod cannot wait to be started, or be started twice, so it is the workload and not the lease.
-//! The lease is a `ConfigMap` of the same name that owns the Pod. That name derives from the attempt,
+//! The lease is a `ConfigMap` that owns the Pod. Both names derive from the attempt,
 //! so the API server itself ensures that an attempt never has two Pods.
 //!
 //! - `api` talks to the API server, and keeps a cache of the run's Pods current with one watch.
 //! - `config` reads the options, and checks groups.
 //! - `lease` creates, finds and destroys leases.
 //! - `pod` builds Pods, reads their state and removes them.
+//! - `set` hands the Pod of a long-running node over to a `StatefulSet`.
 //! - `workload` starts, stops and watches workloads, and runs hooks.
 //! - `access` serves logs, commands, probes, port forwards and usage.
 //! - `resource` maps volumes to claims, and networks and services to Services.
@@ -28,6 +29,7 @@ mod platform;
 mod plugin;
 mod pod;
 mod resource;
+mod set;
 mod workload;
 
 pub use factory::KubernetesFactory;

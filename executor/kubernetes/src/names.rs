@@ -13,6 +13,8 @@ pub(super) const ROLE: &str = "levelhead/role";
 pub(super) const NETWORK: &str = "levelhead/network";
 /// `true` on the Pods that Services send traffic to.
 pub(super) const SERVING: &str = "levelhead/serving";
+/// The name of the set that a Pod has, or may get.
+pub(super) const SET: &str = "levelhead/set";
 /// The volume, network or service that an object stands for.
 pub(super) const RESOURCE: &str = "levelhead/resource";
 
@@ -22,6 +24,10 @@ pub(super) const LEASE: &str = "levelhead/lease";
 pub(super) const SESSION: &str = "levelhead/session";
 /// The annotation with the last hook of a lease.
 pub(super) const HOOK: &str = "levelhead/hook";
+/// The annotation of a Pod that Kubernetes heals, with a digest of its probes.
+pub(super) const HEALING: &str = "levelhead/healing";
+/// The annotation of a job's Pod whose sidecars were ended after the job.
+pub(super) const FINISHED: &str = "levelhead/finished";
 
 /// The annotation of a claim that any user may write to: `empty`, or the group that it got.
 pub(super) const CONTENT: &str = "levelhead/content";
@@ -36,9 +42,19 @@ const OBJECT_MAX: usize = 253;
 /// The role of a workload's Pod, and the name of its container.
 pub(super) const NODE: &str = "node";
 
-/// The name of an attempt's `ConfigMap`, Pod and Secret.
+/// The name of an attempt's `ConfigMap` and Secret, and of its Pod unless that may get a set.
 pub(super) fn lease(slot: &LogicalNodeId, attempt: Uuid) -> String {
     object(&format!("{slot}-{:.12}", digest(&attempt.to_string())))
+}
+
+/// The name of an attempt's `StatefulSet`, which adds eleven characters to it in a label.
+pub(super) fn set(slot: &LogicalNodeId, attempt: Uuid) -> String {
+    format!("{}-{:.12}", plain(&slot.to_string(), 39), digest(&attempt.to_string()))
+}
+
+/// The name of the set that could own the Pod `pod`. The names of other Pods end in a hash.
+pub(super) fn set_of(pod: &str) -> Option<&str> {
+    pod.strip_suffix("-0")
 }
 
 /// The name of the Pod for an attempt's verify commands, and for its hooks while no workload runs.
@@ -86,7 +102,7 @@ fn plain(text: &str, max: usize) -> String {
     Some(all.trim_matches('-')).filter(|inner| !inner.is_empty()).unwrap_or("x").to_owned()
 }
 
-fn digest(text: &str) -> String {
+pub(super) fn digest(text: &str) -> String {
     hex::encode(Sha256::digest(text))
 }
 

@@ -25,13 +25,14 @@ use super::{
     config::options::Options,
     context::Cluster,
     lease::{
-        identity::locate,
+        identity::{locate, pod_name},
         inspect,
         lifecycle::{self, Lease},
     },
     names,
     pod::remove::remove_named,
     resource::{network::Networks, service::Services, volume},
+    set::lifecycle as set,
     workload::{hook, session, watch},
 };
 
@@ -192,7 +193,16 @@ impl ProvisionPlugin for KubernetesPlugin {
         _workload: &'a ProviderMetadata,
         grace: Duration,
     ) -> Effect<'a, Stopped> {
-        Box::pin(remove_named(&self.cluster, ctx, lease.id.as_str(), grace))
+        Box::pin(remove_named(&self.cluster, ctx, pod_name(lease), grace))
+    }
+
+    fn complete_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        _workload: &'a ProviderMetadata,
+    ) -> Effect<'a, ()> {
+        Box::pin(set::hand_over(&self.cluster, ctx, pod_name(lease)))
     }
 
     fn run_hook<'a>(&'a self, ctx: &'a EffectContext, run: &'a HookRun) -> Effect<'a, ()> {
@@ -233,7 +243,7 @@ impl Logs for KubernetesPlugin {
     }
 
     fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(logs::tail(&self.cluster, lease.id.as_str(), names::NODE))
+        Box::pin(logs::tail(&self.cluster, pod_name(lease), names::NODE))
     }
 }
 
@@ -243,7 +253,7 @@ impl Exec for KubernetesPlugin {
         call: &'a ExecCall,
         io: ExecIo,
     ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        let (pod, terminal) = (call.node.lease.id.as_str(), call.terminal);
+        let (pod, terminal) = (pod_name(&call.node.lease), call.terminal);
         Box::pin(async move {
             if let Some(port) = call.forward_to {
                 let served =
@@ -281,7 +291,7 @@ impl Warnings for KubernetesPlugin {
         lease: LeaseFacts,
         _workload: ProviderMetadata,
     ) -> BoxFuture<'_, Option<Vec<std::net::SocketAddr>>> {
-        Box::pin(async move { written::listeners(&self.cluster, lease.id.as_str()).await })
+        Box::pin(async move { written::listeners(&self.cluster, pod_name(&lease)).await })
     }
 
     fn stale(&self) -> Option<Arc<Notify>> {

@@ -1,6 +1,6 @@
 //! Asks the clusters of a file what they would refuse, and which images they run.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use executor_plugin::{ProviderEnv, platform::Review};
 use executor_secret::Secrets;
@@ -8,9 +8,6 @@ use reconciler_core::{desired::RunNodeGroupSpec, id::ProviderName};
 use tui_session::{context::Context, output::print};
 
 use crate::machines::{block_on, platform_of};
-
-/// The longest that a silent cluster delays a command. The plan then reports it.
-const PATIENCE: Duration = Duration::from_secs(15);
 
 pub(crate) fn review(context: &Context) -> BTreeMap<ProviderName, Review> {
     let mut reviews = BTreeMap::new();
@@ -34,9 +31,7 @@ pub(crate) fn review(context: &Context) -> BTreeMap<ProviderName, Review> {
         // The kubeconfig may exist only on the driver's server.
         let Ok(platform) = factory.platform(&decl.options, &env) else { continue };
         let shape = shape.clone();
-        if let Ok(Ok(Ok(review))) =
-            block_on(async move { tokio::time::timeout(PATIENCE, platform.review(&shape)).await })
-        {
+        if let Ok(Ok(review)) = block_on(async move { platform.review(&shape).await }) {
             reviews.insert(name.clone(), review);
         }
     }
@@ -51,7 +46,7 @@ pub(crate) fn warn(context: &Context, reviews: &BTreeMap<ProviderName, Review>) 
         context.config.resolved.as_ref().is_some_and(|file| file.driver.host.is_some());
     if !has_server && let Some(name) = reviews.keys().next() {
         print::note(format!(
-            "note: nothing heals the Pods while this machine is off; `[driver] host = \"{name}\"` runs the driver in the cluster"
+            "note: nothing heals bare Pods, runs schedules or raises alerts while this machine is off; `[driver] host = \"{name}\"` runs the driver in the cluster"
         ));
     }
 }

@@ -7,7 +7,7 @@ use driver_syntax::{
     parse::reader::Section,
 };
 use reconciler_core::{
-    desired::{ClusterShape, MountSource, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, MountSource, RunNodeGroupSpec},
     id::GroupId,
 };
 use toml::de::DeValue;
@@ -30,10 +30,11 @@ pub(crate) fn check(
         let Some(written) = table("group", group.group.as_str()) else { continue };
         let kinds = kinds_of(&group.group);
         check_table(written.get_ref(), &keys::GROUP, &kinds, out);
-        if kinds.contains(&"kubernetes")
-            && let Some((message, hint)) = lost_data(group)
-        {
-            out.warn(Diagnostic::new(written.span(), message).hint(hint));
+        if kinds.contains(&"kubernetes") {
+            for (message, hint) in [lost_data(group), bare_pods(shape, group)].into_iter().flatten()
+            {
+                out.warn(Diagnostic::new(written.span(), message).hint(hint));
+            }
         }
     }
     for (id, spec) in shape.resources() {
@@ -67,6 +68,7 @@ fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out:
         let Some(rule) = key.support else { continue };
         if value.get_ref().as_bool() == Some(false)
             || value.get_ref().as_array().is_some_and(|list| list.is_empty())
+            || value.get_ref().as_table().is_some_and(|table| table.is_empty())
         {
             continue;
         }
@@ -82,7 +84,14 @@ fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out:
             "is not supported"
         };
         let message = format!("`{}` {verdict} on `{kind}`: {}", key.name, rule.reason);
-        out.warn(Diagnostic::new(value.span(), message).hint(rule.advice));
+        let diagnostic = Diagnostic::new(value.span(), message).hint(rule.advice);
+
+        // Every plan would refuse it.
+        if *rule == keys::support::GATEWAY && kinds.len() == 1 {
+            out.push(diagnostic);
+        } else {
+            out.warn(diagnostic);
+        }
     }
 }
 
@@ -98,6 +107,21 @@ fn check_value(written: &DeValue<'_>, expected: &Type, kinds: &[&str], out: &mut
             check_value(item.get_ref(), inner, kinds, out);
         }
     }
+}
+
+/// The warning and the advice for a service that Kubernetes cannot heal.
+fn bare_pods(shape: &ClusterShape, group: &RunNodeGroupSpec) -> Option<(String, String)> {
+    if group.policy.kind == GroupKind::Job {
+        return None;
+    }
+
+    let (name, why) = (&group.group, shape.needs_driver(group)?);
+    Some((
+        format!(
+            "`{name}` stays on bare Pods, which heal only while a driver runs: a StatefulSet {why}"
+        ),
+        "remove that setting to let Kubernetes heal the group".to_owned(),
+    ))
 }
 
 /// The warning and the advice for a group of Pods that has slot data.

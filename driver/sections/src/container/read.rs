@@ -105,8 +105,13 @@ pub(crate) fn apply(
         }
         group.edit_spec(|spec| spec.with_container(&settings));
         let policy = &group.group.policy;
+        if policy.kind != GroupKind::Service || policy.probes.readiness.is_some() {
+            continue;
+        }
+
+        // Every Pod has a condition that says whether it is ready.
         let is_checked = settings.healthcheck.is_some_and(|check| !check.is_off());
-        if is_checked && policy.kind == GroupKind::Service && policy.probes.readiness.is_none() {
+        if is_checked || decl.kind == "kubernetes" {
             group.policy_mut().probes.readiness = Some(Arc::new(Probe::engine_health()));
         }
     }

@@ -356,7 +356,7 @@ tables! {
         /// The consecutive failures that make the container unhealthy.
         retries("0.1.1", Plain, Restored, ALL): COUNT,
         /// The time after the start in which failures do not count.
-        start_period("0.1.1", Plain, Restored, ALL): Duration
+        start_period("0.1.1", Plain, Restored, START_PERIOD): Duration
             => Node(|spec| duration(spec.container().healthcheck?.start_period?)),
     }
 

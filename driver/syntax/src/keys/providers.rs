@@ -250,6 +250,8 @@ tables! {
         driver_image("0.1.4", Startup, Operation): Text,
         /// The size of the driver's claim. Default: `volume_size`.
         driver_size("0.1.4", Startup, Operation): Text,
+        /// Fields to merge into the spec of the driver's Pod, such as `nodeSelector`.
+        driver_spec("0.1.5", Startup, Operation): Map(&Anything),
         /// How long a Pod may be unschedulable. Default: 2m.
         schedule_timeout("0.1.1", Startup, Operation): Duration,
         /// When to give up on the Pods of a silent node. Default: never.
@@ -277,7 +279,7 @@ tables! {
         pull("0.1.1", Plain, Restored, ALL): Words(&["missing", "always", "never"]),
         /// Annotations of the Pod.
         annotations("0.1.1", Applied, Restored, ALL): Map(&Text),
-        /// Fields to merge into the Pod's spec, such as `affinity`.
+        /// Fields to merge into the Pod's spec, such as `affinity`. `containers` and `volumes` merge by name.
         spec("0.1.1", Narrowed, Restored, ALL): Map(&Anything),
     }
 

@@ -73,6 +73,13 @@ pub(super) const ENGINE: Rule = Rule {
     sample: Some("boot.ulimits.nofile = 9"),
 };
 
+pub(super) const START_PERIOD: Rule = Rule {
+    levels: [No, Yes, Partly, Warned, No, No],
+    reason: "a Pod is simply not ready until its check passes",
+    advice: "remove the key",
+    sample: Some("boot.healthcheck = { command = 'a', start_period = '9s' }"),
+};
+
 pub(super) const SOURCE: Rule = Rule {
     levels: [Yes, No, Partly, No, Yes, Partly],
     reason: "a container gets its code from its image",
@@ -171,7 +178,7 @@ pub(super) const PROXY: Rule = Rule {
     sample: Some("[service.web]; drain = '5s'"),
 };
 
-pub(super) const GATEWAY: Rule = Rule {
+pub const GATEWAY: Rule = Rule {
     levels: [Yes, Yes, Yes, No, Yes, Yes],
     reason: "an Ingress has only `domains`, `path` and `tls`",
     advice: "configure its controller with `ingress.annotations`",

@@ -75,7 +75,8 @@ fn images_in_pod_spec(spec: &NodeSpec) -> BTreeSet<String> {
     let table = spec.provider_settings("kubernetes").find(|(key, _)| *key == "spec");
     let pod: Value =
         table.and_then(|(_, json)| serde_json::from_str(json).ok()).unwrap_or_default();
-    let lists = ["initContainers", "ephemeralContainers"].map(|field| pod[field].as_array());
+    let lists =
+        ["containers", "initContainers", "ephemeralContainers"].map(|field| pod[field].as_array());
     let containers = lists.into_iter().flatten().flatten();
     containers.filter_map(|container| container["image"].as_str()).map(str::to_owned).collect_tree()
 }

@@ -40,18 +40,32 @@ pub(crate) struct Capture {
     bytes: u64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    SoFar,
+    Followed,
+    BeforeRestart,
+}
+
 impl Capture {
     /// Reads what a container has written so far.
     pub(crate) async fn whole(cluster: &Cluster, pod: &Pod, container: &str) -> Self {
         let mut capture = Self::default();
-        capture.request(cluster, pod, container, false).await;
+        capture.request(cluster, pod, container, Part::SoFar).await;
+        capture
+    }
+
+    /// Reads the output of the workload that the kubelet has since restarted.
+    pub(crate) async fn before_restart(cluster: &Cluster, pod: &Pod) -> Self {
+        let mut capture = Self::default();
+        capture.request(cluster, pod, names::NODE, Part::BeforeRestart).await;
         capture
     }
 
     /// Saves the output of a workload that has succeeded. Its Pod stays, until the cluster removes it.
     pub(crate) async fn keep_if_done(cluster: &Cluster, pod: &Pod) {
-        let is_done =
-            matches!(pod.run(names::NODE), Run::Ended { status: ExitStatus::Code(0), .. });
+        let is_done = !pod.heals()
+            && matches!(pod.run(names::NODE), Run::Ended { status: ExitStatus::Code(0), .. });
         if let Some(identity) = Identity::of(&pod.metadata).filter(|_| is_done)
             && !Self::is_saved(cluster, pod)
         {
@@ -70,13 +84,16 @@ impl Capture {
 
     /// Reads the output of a container that has ended, or begins to follow one that runs.
     pub(crate) async fn open(&mut self, cluster: &Cluster, pod: &Pod, container: &str) {
-        self.request(cluster, pod, container, pod.run(container) == Run::Running).await;
+        let part = if pod.run(container) == Run::Running { Part::Followed } else { Part::SoFar };
+        self.request(cluster, pod, container, part).await;
     }
 
-    async fn request(&mut self, cluster: &Cluster, pod: &Pod, container: &str, follow: bool) {
+    async fn request(&mut self, cluster: &Cluster, pod: &Pod, container: &str, part: Part) {
+        let (follow, previous) = (part == Part::Followed, part == Part::BeforeRestart);
         let lines = cluster.options.log_max_bytes / BYTES_PER_LINE;
-        let query = format!("follow={follow}&tailLines={lines}");
-        self.id = format!("{}.{container}", pod.metadata.uid);
+        let query = format!("follow={follow}&previous={previous}&tailLines={lines}");
+        self.id =
+            format!("{}.{container}{}", pod.metadata.uid, if previous { ".before" } else { "" });
         let opened =
             timeout(PATIENCE, logs::open(cluster, &pod.metadata.name, container, &query)).await;
         self.source = opened.ok().and_then(Result::ok);

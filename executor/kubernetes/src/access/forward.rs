@@ -31,7 +31,7 @@ use crate::{
         objects,
     },
     context::Cluster,
-    lease::identity::locate,
+    lease::identity::{locate, pod_name},
 };
 
 /// The time that a forward may take to find that nothing listens in the Pod.
@@ -111,8 +111,7 @@ pub(crate) fn known_address(
         return Some((Ipv4Addr::LOCALHOST.to_string(), local));
     }
     let slot = cluster.pods(run).slot(&pod.labels.slot);
-    let ip =
-        slot.borrow().live.iter().find(|it| it.metadata.name == pod.name)?.status.pod_ip.clone();
+    let ip = slot.borrow().named(&pod.name)?.status.pod_ip.clone();
     (!ip.is_empty()).then_some((ip, port))
 }
 
@@ -124,7 +123,7 @@ pub(crate) async fn address(
     port: u16,
 ) -> Result<(String, u16), String> {
     if cluster.forwards_ports() {
-        let listening = cluster.forwards.listen(&cluster.api, lease.id.as_str(), port);
+        let listening = cluster.forwards.listen(&cluster.api, pod_name(lease), port);
         let (local, target) =
             listening.map_err(|error| format!("cannot forward a port: {error}"))?;
         let stream = target.open().await.map_err(|error| error.to_string())?;
@@ -136,7 +135,7 @@ pub(crate) async fn address(
     }
     let pod = cluster
         .api
-        .get::<objects::Pod>(PODS, lease.id.as_str())
+        .get::<objects::Pod>(PODS, pod_name(lease))
         .await
         .map_err(|it| it.to_string())?;
     let ip = pod.map(|pod| pod.status.pod_ip).filter(|ip| !ip.is_empty());

@@ -51,8 +51,17 @@ pub(super) fn timed(line: &[u8]) -> Option<(i64, &[u8])> {
 
 /// The last lines of a container, redacted. Empty if they cannot be read.
 pub(crate) async fn tail(cluster: &Cluster, pod: &str, container: &str) -> Redacted {
+    last_lines(cluster, pod, container, "").await
+}
+
+/// The same for the workload that the kubelet has since restarted.
+pub(crate) async fn tail_before_restart(cluster: &Cluster, pod: &str) -> Redacted {
+    last_lines(cluster, pod, names::NODE, "&previous=true").await
+}
+
+async fn last_lines(cluster: &Cluster, pod: &str, container: &str, query: &str) -> Redacted {
     let read = async {
-        let query = format!("tailLines={}", TAIL_LINES * 2);
+        let query = format!("tailLines={}{query}", TAIL_LINES * 2);
         let (mut lines, mut bytes) =
             (open(cluster, pod, container, &query).await.ok()?, Vec::new());
         while let Some(line) = lines.next().await.ok()? {
@@ -158,7 +167,8 @@ impl<'a> Reader<'a> {
         let slot = self.cluster.pods(self.request.run).slot(&self.pod.metadata.labels.slot);
         let mut now = Some(Arc::clone(&self.pod));
         while let Some(pod) = now {
-            let follow = self.request.follow && pod.run(names::NODE) == Run::Running;
+            let may_write = pod.heals() || pod.run(names::NODE) == Run::Running;
+            let follow = self.request.follow && may_write;
             let has_more = match self.read(follow, sink).await {
                 // The log has ended, or its container is gone.
                 Err(ApiError::NotFound(_) | ApiError::Refused { code: 400, .. }) | Ok(()) => follow,

@@ -1,14 +1,17 @@
-//! Runs command probes, and answers the probe that follows a health check.
+//! Runs command probes, and gives the cluster's own verdict on a Pod.
 
 use std::time::Duration;
 
 use executor_plugin::{ExecCall, ExecIo, ExecOutput, ProbeCall};
 use executor_secret::redact::log_tail::clean;
-use reconciler_model::{effect::ExitStatus, observed::ProbeAnswer, redact::Redacted};
+use reconciler_model::{
+    desired::ProbeKind, effect::ExitStatus, observed::ProbeAnswer, redact::Redacted,
+};
 use tokio::time::timeout;
 
 use super::exec::{self, Command};
 use crate::{
+    api::objects::Pod,
     context::Cluster,
     lease::identity::{Identity, locate},
     names,
@@ -30,16 +33,12 @@ async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, Stri
     let (run, pod) = locate(&call.lease, Some(&call.workload)).ok_or("the lease is not a pod's")?;
     let cache = cluster.pods(run);
     cache.listed().await.map_err(|error| error.to_string())?;
-    let pod =
-        cache.slot(&pod.labels.slot).borrow().find(&pod.uid).ok_or("the pod was not found")?;
+    let pod = cache.slot(&pod.labels.slot).borrow().named(&pod.name);
     if call.argv.is_empty() {
-        let is_ready = pod.container(names::NODE).is_some_and(|it| it.ready);
-        return if is_ready {
-            Ok(ProbeAnswer::Passed)
-        } else {
-            failed("its health check does not pass")
-        };
+        return verdict(cluster, call, pod.as_deref()).await;
     }
+
+    let pod = pod.ok_or("the pod was not found")?;
     let identity = Identity::of(&pod.metadata).ok_or("the pod's annotations were changed")?;
     let argv: Result<Vec<_>, _> = {
         let values = values(&call.request, &identity.endpoint.ports);
@@ -81,6 +80,32 @@ async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, Stri
             executor_util::duration::shown(call.timeout)
         )),
     }
+}
+
+/// For readiness, passes once the Pod gets traffic. For liveness, is unknown while a set replaces it.
+async fn verdict(
+    cluster: &Cluster,
+    call: &ProbeCall,
+    pod: Option<&Pod>,
+) -> Result<ProbeAnswer, String> {
+    if call.kind != ProbeKind::Readiness {
+        let has_started =
+            |pod: &Pod| pod.container(names::NODE).is_some_and(|it| it.started == Some(true));
+        if pod.is_none_or(|pod| pod.heals() && (pod.is_deleted() || !has_started(pod))) {
+            return Err("Kubernetes is replacing its Pod".to_owned());
+        }
+        return Ok(ProbeAnswer::Passed);
+    }
+
+    let why = match pod {
+        None => Some("it has no Pod".to_owned()),
+        Some(pod) if pod.heals() => {
+            let admitted = cluster.traffic.admit(cluster, &call.request, pod).await;
+            admitted.map_err(|error| error.to_string())?
+        }
+        Some(pod) => pod.unready(),
+    };
+    Ok(why.map_or(ProbeAnswer::Passed, |why| ProbeAnswer::Failed(Redacted::new(&why))))
 }
 
 /// The arguments of a command, with any placeholders filled as those of a probe are.

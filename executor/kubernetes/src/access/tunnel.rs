@@ -10,7 +10,13 @@ use std::{
 use executor_plugin::{ExecInput, ExecIo, ExecOutput, NodeRef};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::{api::objects::Pod, context::Cluster, lease::identity::locate, names, pod::state::Run};
+use crate::{
+    api::{client::PODS, objects::Pod},
+    context::Cluster,
+    lease::identity::pod_name,
+    names,
+    pod::state::Run,
+};
 
 /// Returns when the caller leaves, and fails when the Pod ends.
 pub(crate) async fn serve(
@@ -19,7 +25,10 @@ pub(crate) async fn serve(
     port: u16,
     mut io: ExecIo,
 ) -> io::Result<()> {
-    let (run, pod) = locate(&node.lease, node.workload.as_ref()).ok_or(io::ErrorKind::NotFound)?;
+    let found: Option<Pod> =
+        cluster.api.get(PODS, pod_name(&node.lease)).await.map_err(io::Error::other)?;
+    let (run, pod) = (node.request.run, found.ok_or(io::ErrorKind::NotFound)?.metadata);
+
     // The listener ends with this call.
     let forwards = super::forward::Forwards::default();
     let local = forwards.local_port(&cluster.api, &pod.name, port)?;

@@ -69,7 +69,7 @@ pub(crate) async fn read(
         let (_, pod) = locate(&node.lease, node.workload.as_ref())?;
         let (metrics, read_at) = (by_name.get(&pod.name)?, Instant::now());
         let first = || {
-            let pod = cache.slot(&pod.labels.slot).borrow().find(&pod.uid)?;
+            let pod = cache.slot(&pod.labels.slot).borrow().named(&pod.name)?;
             let started =
                 pod.container(names::NODE)?.state.running.as_ref()?.started_at.as_ref()?;
             let uptime = jiff::Timestamp::now().duration_since(started.parse().ok()?);

@@ -11,7 +11,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, timeout_at};
 
 use super::exec::{self, Command};
-use crate::context::Cluster;
+use crate::{context::Cluster, lease::identity::pod_name};
 
 /// The time for all Pods, since a plan waits.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ pub(crate) async fn of_nodes(cluster: &Cluster, nodes: Vec<Replaced>) -> Vec<War
 }
 
 async fn of_node(cluster: &Cluster, node: &Replaced, limit: Instant) -> Vec<Warning> {
-    let Some(pod) = node.lease.as_ref().map(|lease| lease.id.as_str()) else { return Vec::new() };
+    let Some(pod) = node.lease.as_ref().map(pod_name) else { return Vec::new() };
     let listing = output(cluster, pod, &FIND, limit).await;
     let listing = String::from_utf8_lossy(&listing);
     let files = parse(&listing);

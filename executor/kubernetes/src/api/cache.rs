@@ -39,6 +39,10 @@ impl SlotPods {
         self.live.iter().find(|pod| pod.metadata.uid == uid).cloned()
     }
 
+    pub(crate) fn named(&self, name: &str) -> Option<Arc<Pod>> {
+        self.live.iter().find(|pod| pod.metadata.name == name).cloned()
+    }
+
     fn remove(&mut self, uid: &str) {
         self.live.retain(|pod| pod.metadata.uid != uid);
     }
@@ -104,7 +108,7 @@ impl PodCache {
         found
     }
 
-    /// Is notified when [`Pod::trouble`] changes for a Pod.
+    /// Is notified when [`Pod::trouble`] changes for a Pod, or a Pod is gone.
     pub(crate) fn troubles_changed(&self) -> Arc<Notify> {
         Arc::clone(&self.store.troubles_changed)
     }
@@ -156,16 +160,19 @@ impl Store {
                 Event::Error(_) => return None,
             };
             version.clone_from(&pod.metadata.resource_version);
-            self.update(Arc::new(pod), is_deleted);
+            self.update(pod, is_deleted);
         }
         Some(())
     }
 
-    fn update(&self, pod: Arc<Pod>, is_deleted: bool) {
+    fn update(&self, mut pod: Pod, is_deleted: bool) {
         let mut slots = locked(&self.slots);
         slots.entry(pod.metadata.labels.slot.clone()).or_default().send_modify(|slot| {
-            let before = slot.find(&pod.metadata.uid).and_then(|old| old.trouble());
-            if before != pod.trouble().filter(|_| !is_deleted) {
+            let old = slot.find(&pod.metadata.uid);
+            pod.earlier_restarts = old.as_ref().map_or(0, |old| old.earlier_restarts);
+            let pod = Arc::new(pod);
+
+            if is_deleted || old.and_then(|old| old.trouble()) != pod.trouble() {
                 self.troubles_changed.notify_one();
             }
             slot.remove(&pod.metadata.uid);
@@ -179,7 +186,8 @@ impl Store {
 
     fn replace(&self, pods: Vec<Pod>) {
         let mut by_slot: BTreeMap<String, Vec<Arc<Pod>>> = BTreeMap::new();
-        for pod in pods {
+        for mut pod in pods {
+            pod.earlier_restarts = pod.restarts();
             by_slot.entry(pod.metadata.labels.slot.clone()).or_default().push(Arc::new(pod));
         }
         let mut slots = locked(&self.slots);

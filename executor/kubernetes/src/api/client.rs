@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use executor_util::task;
 use http_body_util::BodyExt as _;
 use hyper::{Method, Request, header};
 use kube::{Client, client::Body};
@@ -10,7 +11,7 @@ use serde::{
     de::{DeserializeOwned, IgnoredAny},
 };
 use serde_json::{Value, json};
-use tokio::{sync::Mutex, time::timeout};
+use tokio::{sync::Mutex, task::JoinHandle, time::timeout};
 
 use super::{connect::Target, error::ApiError, objects::Meta};
 
@@ -28,12 +29,20 @@ pub(crate) const SERVICES: &str = "services";
 pub(crate) const INGRESSES: &str = "ingresses";
 pub(crate) const BUDGETS: &str = "poddisruptionbudgets";
 pub(crate) const STATEFUL_SETS: &str = "statefulsets";
+pub(crate) const SLICES: &str = "endpointslices";
 pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
 
 /// One namespace of an API server. It connects at the first request.
 pub(crate) struct Api {
     pub(crate) target: Target,
-    client: Mutex<Option<Client>>,
+    login: Mutex<Login>,
+}
+
+#[derive(Default)]
+struct Login {
+    client: Option<Client>,
+    /// A sign-in goes on when its caller gives up, so that a person is asked only once.
+    pending: Option<JoinHandle<Result<Client, ApiError>>>,
 }
 
 #[derive(Deserialize)]
@@ -45,18 +54,26 @@ struct Page<T> {
 
 impl Api {
     pub(crate) fn new(target: Target) -> Self {
-        Self { target, client: Mutex::new(None) }
+        Self { target, login: Mutex::default() }
     }
 
+    /// Signs in if necessary. That has no time limit, because it may wait for a person.
     pub(crate) async fn client(&self) -> Result<Client, ApiError> {
-        let mut known = self.client.lock().await;
+        let mut login = self.login.lock().await;
         let is_valid = |it: &Client| {
             it.valid_until().is_none_or(|end| jiff::Timestamp::now().as_second() < end.as_second())
         };
-        if let Some(client) = known.clone().filter(is_valid) {
+        if let Some(client) = login.client.clone().filter(is_valid) {
             return Ok(client);
         }
-        Ok(known.insert(self.target.client().await?).clone())
+
+        let target = self.target.clone();
+        let sign_in = || task::spawn(async move { target.client().await });
+        let result = login.pending.get_or_insert_with(sign_in).await;
+        login.pending = None;
+
+        let client = result.map_err(|panic| ApiError::Unreachable(panic.to_string()))??;
+        Ok(login.client.insert(client).clone())
     }
 
     /// The path of the namespace, followed by `rest`.
@@ -140,6 +157,13 @@ impl Api {
         Ok(response["status"]["allowed"] == true)
     }
 
+    /// The name under which the cluster knows these credentials.
+    pub(crate) async fn user(&self) -> Result<String, ApiError> {
+        let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+        let response: Value = self.call(Method::POST, path, JSON, Some(&json!({}))).await?;
+        Ok(response["status"]["userInfo"]["username"].as_str().unwrap_or_default().to_owned())
+    }
+
     /// Creates an object, or reads the one that has its name. The caller checks whose that is.
     pub(crate) async fn create_or_get<T: DeserializeOwned>(
         &self,
@@ -162,12 +186,23 @@ impl Api {
         kind: &str,
         below: &str,
         object: &Meta,
-        mut patch: Value,
+        patch: Value,
     ) -> Result<(), ApiError> {
+        self.patched::<IgnoredAny>(kind, below, object, patch).await.map(drop)
+    }
+
+    /// Like [`Self::patch`], and returns the object.
+    pub(crate) async fn patched<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        below: &str,
+        object: &Meta,
+        mut patch: Value,
+    ) -> Result<T, ApiError> {
         patch["metadata"]["uid"] = object.uid.as_str().into();
         let url = self.path(&format!("{kind}/{}/{below}", object.name));
         let format = "application/strategic-merge-patch+json";
-        self.call::<IgnoredAny>(Method::PATCH, &url, format, Some(&patch)).await.map(drop)
+        self.call(Method::PATCH, &url, format, Some(&patch)).await
     }
 
     /// Begins to delete `object`, and never a later one of its name. `grace` is in seconds.
@@ -193,7 +228,8 @@ impl Api {
 
     /// Opens a watch or a log.
     pub(crate) async fn lines(&self, rest: &str) -> Result<Lines, ApiError> {
-        let body = limited(self.send(Method::GET, &self.path(rest), JSON, None)).await?;
+        let (client, path) = (self.client().await?, self.path(rest));
+        let body = limited(self.send(&client, Method::GET, &path, JSON, None)).await?;
         Ok(Lines { body: Some(body), buffer: Vec::new(), start: 0 })
     }
 
@@ -204,14 +240,16 @@ impl Api {
         format: &str,
         body: Option<&Value>,
     ) -> Result<T, ApiError> {
-        let call =
-            async { Ok(self.send(method, path, format, body).await?.collect_bytes().await?) };
+        let client = self.client().await?;
+        let response = self.send(&client, method, path, format, body);
+        let call = async { Ok(response.await?.collect_bytes().await?) };
         let bytes = limited(call).await?;
         serde_json::from_slice(&bytes).map_err(|error| ApiError::Broken(error.to_string()))
     }
 
     async fn send(
         &self,
+        client: &Client,
         method: Method,
         path: &str,
         format: &str,
@@ -222,19 +260,18 @@ impl Api {
             request.header(header::CONTENT_TYPE, format).header(header::USER_AGENT, "levelhead");
         let body = body.map_or_else(Body::empty, |body| body.to_string().into_bytes().into());
         let request = request.body(body).map_err(|it| ApiError::Unreachable(it.to_string()))?;
-        let client = self.client().await?;
         let response = client.send(request).await?;
         let status = response.status();
         if status.is_success() {
             return Ok(response.into_body());
         }
         let text = response.into_body().collect_bytes().await?;
-        if matches!(status.as_u16(), 401 | 403) && is_starting(&client).await {
+        if matches!(status.as_u16(), 401 | 403) && is_starting(client).await {
             return Err(ApiError::Unreachable("it is still starting".to_owned()));
         }
         if status.as_u16() == 401 {
             // The next request reads the kubeconfig again.
-            *self.client.lock().await = None;
+            self.login.lock().await.client = None;
         }
         Err(ApiError::of_response(status.as_u16(), &text))
     }
@@ -298,6 +335,7 @@ pub(crate) fn group_of(kind: &str) -> &'static str {
         INGRESSES => "networking.k8s.io",
         BUDGETS => "policy",
         STATEFUL_SETS => "apps",
+        SLICES => "discovery.k8s.io",
         "roles" | "rolebindings" => "rbac.authorization.k8s.io",
         _ => "",
     }

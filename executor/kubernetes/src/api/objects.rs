@@ -8,6 +8,7 @@ pub(crate) struct Meta {
     pub(crate) name: String,
     pub(crate) uid: String,
     pub(crate) resource_version: String,
+    pub(crate) generation: u64,
     pub(crate) creation_timestamp: Option<String>,
     /// The end of the grace period of a deletion.
     pub(crate) deletion_timestamp: Option<String>,
@@ -22,6 +23,8 @@ pub(crate) struct Meta {
 pub(crate) struct Labels {
     #[serde(rename = "levelhead/run")]
     pub(crate) run: String,
+    #[serde(rename = "levelhead/provider")]
+    pub(crate) provider: String,
     #[serde(rename = "levelhead/group")]
     pub(crate) group: String,
     #[serde(rename = "levelhead/slot")]
@@ -43,6 +46,10 @@ pub(crate) struct Annotations {
     pub(crate) session: String,
     #[serde(rename = "levelhead/hook")]
     pub(crate) hook: String,
+    #[serde(rename = "levelhead/healing")]
+    pub(crate) healing: String,
+    #[serde(rename = "levelhead/finished")]
+    pub(crate) finished: String,
     #[serde(rename = "levelhead/content")]
     pub(crate) content: String,
     #[serde(rename = "levelhead/gate")]
@@ -97,6 +104,37 @@ pub(crate) struct Pod {
     pub(crate) metadata: Meta,
     pub(crate) spec: Spec,
     pub(crate) status: PodStatus,
+    /// In the cache: the restarts of the node's container from before this driver watched it.
+    #[serde(skip)]
+    pub(crate) earlier_restarts: u32,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Set {
+    pub(crate) metadata: Meta,
+    pub(crate) spec: SetSpec,
+    pub(crate) status: SetStatus,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct SetSpec {
+    pub(crate) replicas: u32,
+    pub(crate) template: Object,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct SetStatus {
+    pub(crate) observed_generation: u64,
+}
+
+impl Set {
+    /// True if it replaces a Pod that is gone.
+    pub(crate) const fn is_active(&self) -> bool {
+        self.spec.replicas > 0 && self.metadata.deletion_timestamp.is_none()
+    }
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -122,11 +160,15 @@ pub(crate) struct Condition {
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct ContainerStatus {
     pub(crate) name: String,
     pub(crate) ready: bool,
+    /// True once its startup probe has passed.
+    pub(crate) started: Option<bool>,
+    pub(crate) restart_count: u32,
     pub(crate) state: ContainerState,
+    pub(crate) last_state: ContainerState,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

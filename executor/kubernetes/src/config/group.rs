@@ -1,7 +1,7 @@
 //! Reads `[group.NAME.kubernetes]`, and finds the settings of a group that a Pod cannot have.
 
 use executor_util::placeholder::has_secret_label;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, num::NonZeroU32};
 
 use executor_plugin::OptionProblem;
 use reconciler_model::desired::{
@@ -11,10 +11,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
 use super::options::Options;
+use crate::pod::merge;
 
 const KEYS: &str = "node_selector, tolerations, requests, gpu_resource, service_account, pull, annotations, disruption_budget, spec";
-/// The fields of a Pod's spec that supervision depends on.
-const OWN_FIELDS: [&str; 3] = ["containers", "restartPolicy", "volumes"];
 
 #[derive(Debug, Default)]
 pub(crate) struct GroupTable {
@@ -24,7 +23,6 @@ pub(crate) struct GroupTable {
     pub(crate) gpu_resource: Option<String>,
     pub(crate) service_account: Option<String>,
     pub(crate) pull: Pull,
-    pub(crate) disruption_budget: Option<std::num::NonZeroU32>,
     pub(crate) annotations: BTreeMap<String, String>,
     /// Further fields of the Pod's spec.
     pub(crate) spec: Map<String, Value>,
@@ -85,7 +83,8 @@ impl GroupTable {
                 "requests" => (set(&mut table.requests, json), r#"{ cpu = "100m" }"#),
                 "gpu_resource" => (set(&mut table.gpu_resource, json), r#""amd.com/gpu""#),
                 "service_account" => (set(&mut table.service_account, json), r#""app""#),
-                "disruption_budget" => (set(&mut table.disruption_budget, json), "1"),
+                // The shape has the current one.
+                "disruption_budget" => (set(&mut None::<NonZeroU32>, json), "1"),
                 "pull" => (set(&mut table.pull, json), r#""always""#),
                 "annotations" => (set(&mut table.annotations, json), r#"{ team = "shop" }"#),
                 "spec" => (set(&mut table.spec, json), r#"{ priorityClassName = "high" }"#),
@@ -102,10 +101,7 @@ impl GroupTable {
             problems
                 .extend(result.err().map(|why| problem(&path, format!("`{path}`: {why}"), hint)));
         }
-        for field in OWN_FIELDS.into_iter().filter(|field| table.spec.contains_key(*field)) {
-            let message = format!("Levelhead sets the pod's `{field}` itself");
-            problems.push(problem("kubernetes.spec", message, format!("remove `{field}`")));
-        }
+        problems.extend(merge::problems("kubernetes.spec", &table.spec));
         (table, problems)
     }
 }

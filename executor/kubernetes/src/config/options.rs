@@ -6,11 +6,11 @@ use executor_kit::{image_locks, options::OptionReader};
 use executor_output::LOG_BYTES_DEFAULT;
 use executor_plugin::{OptionProblem, ProviderOptions};
 use reconciler_model::tree::CollectTree as _;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::access::usage::quantity;
+use crate::{access::usage::quantity, pod::merge};
 
-const KNOWN: [&str; 19] = [
+const KNOWN: [&str; 20] = [
     "kubeconfig",
     "context",
     "namespace",
@@ -25,6 +25,7 @@ const KNOWN: [&str; 19] = [
     "volume_sizes",
     "driver_image",
     "driver_size",
+    "driver_spec",
     "copy_image",
     "schedule_timeout",
     "force_delete_after",
@@ -54,6 +55,7 @@ pub(crate) struct Options {
     pub(crate) copy_image: String,
     pub(crate) driver_image: Option<String>,
     pub(crate) driver_size: Option<String>,
+    pub(crate) driver_spec: Map<String, Value>,
     pub(crate) schedule_timeout: Duration,
     pub(crate) force_delete_after: Option<Duration>,
     pub(crate) list_interval: Duration,
@@ -103,19 +105,25 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
             .unwrap_or_else(|| "busybox:1.37".to_owned()),
         driver_image: reader.text("driver_image", "name an image with `sh`"),
         driver_size: size(&mut reader, "driver_size"),
+        driver_spec: reader
+            .value(
+                "driver_spec",
+                "a table",
+                "for example, { priorityClassName = \"high\" }",
+                |value| value.as_object().cloned(),
+            )
+            .unwrap_or_default(),
         schedule_timeout: duration(&mut reader, "schedule_timeout")
             .unwrap_or(Duration::from_mins(2)),
         force_delete_after: duration(&mut reader, "force_delete_after"),
         list_interval: reader.list_interval().unwrap_or(LIST_INTERVAL),
         log_max_bytes: reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT),
     };
-    (
-        read,
-        reader.finish(
-            &KNOWN,
-            |key| if key.starts_with("volume_sizes.") { "volume_sizes" } else { key },
-        ),
-    )
+
+    let mut problems = reader
+        .finish(&KNOWN, |key| if key.starts_with("volume_sizes.") { "volume_sizes" } else { key });
+    problems.extend(merge::problems("driver_spec", &read.driver_spec));
+    (read, problems)
 }
 
 fn size(reader: &mut OptionReader<'_>, key: &str) -> Option<String> {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use executor_kit::{fence_file::check_fence, template::port_names};
 use executor_plugin::{EffectContext, INDIRECT_PORTS};
 use reconciler_model::{
-    desired::NodeSpec,
+    desired::{GroupKind, NodeSpec},
     effect::{EffectFailure, FailureClass, LeaseRevision, NodeRequest},
     id::{AttemptOrdinal, Fence, LogicalNodeId, ResourceId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
@@ -37,6 +37,9 @@ pub(crate) struct Identity {
     pub(crate) endpoint: Endpoint,
     /// True if the kubelet runs a health check.
     is_checked: bool,
+    /// True if the Pod has a name that a set can adopt. Jobs and the leases of 0.1.4 have none.
+    #[serde(default)]
+    pub(crate) may_heal: bool,
 }
 
 impl Identity {
@@ -63,14 +66,21 @@ impl Identity {
             revision: LeaseRevision::new(request.revision),
             endpoint: Endpoint { host: host.into(), ports: Arc::new(ports(spec)?) },
             is_checked: own.healthcheck.is_some_and(|it| !it.test.is_empty() && !it.is_off()),
+            may_heal: cluster.shape().is_some_and(|shape| {
+                shape.group(&request.slot.group).is_some_and(|it| it.policy.kind != GroupKind::Job)
+            }),
         })
     }
 
-    /// The identity of a lease or of a Pod. A copy has another name, and so has none.
+    /// The identity of a lease, a Pod or a set. A copy has another name, and so has none.
     pub(crate) fn of(object: &Meta) -> Option<Self> {
         let identity: Self = serde_json::from_str(&object.annotations.lease).ok()?;
-        let name = identity.name();
-        (object.name == name || object.name == names::helper(&name)).then_some(identity)
+        let (name, pod) = (identity.name(), identity.pod());
+        let is_its_own = object.name == name
+            || object.name == pod
+            || object.name == names::helper(&name)
+            || names::set_of(&pod) == Some(&object.name);
+        is_its_own.then_some(identity)
     }
 
     /// The identity of `object`, if the effect may act on it.
@@ -92,13 +102,25 @@ impl Identity {
         names::lease(&self.slot, self.attempt)
     }
 
+    /// The name of the node's Pod.
+    pub(crate) fn pod(&self) -> String {
+        if self.may_heal {
+            format!("{}-0", names::set(&self.slot, self.attempt))
+        } else {
+            self.name()
+        }
+    }
+
     pub(crate) fn lease(&self) -> LeaseFacts {
         let mut handle = BTreeMap::from([
             ("run".to_owned(), self.run.to_string()),
             ("slot".to_owned(), names::label(&self.slot.to_string())),
             (INDIRECT_PORTS.to_owned(), "true".to_owned()),
         ]);
-        if self.is_checked {
+        if self.may_heal {
+            handle.insert("pod".to_owned(), self.pod());
+        }
+        if self.is_checked || self.may_heal {
             handle.insert(ProviderMetadata::HEALTH_CHECKED.to_owned(), "true".to_owned());
         }
         LeaseFacts {
@@ -117,12 +139,17 @@ impl Identity {
     }
 }
 
+/// The name of the Pod of `lease`.
+pub(crate) fn pod_name(lease: &LeaseFacts) -> &str {
+    lease.handle.get("pod").unwrap_or(lease.id.as_str())
+}
+
 /// The run of a lease, and the name, slot and UID of the Pod that is `workload`.
 pub(crate) fn locate(
     lease: &LeaseFacts,
     workload: Option<&ProviderMetadata>,
 ) -> Option<(Uuid, Meta)> {
-    let mut pod = Meta { name: lease.id.to_string(), ..Meta::default() };
+    let mut pod = Meta { name: pod_name(lease).to_owned(), ..Meta::default() };
     lease.handle.get("slot")?.clone_into(&mut pod.labels.slot);
     workload.and_then(|it| it.get("uid")).unwrap_or_default().clone_into(&mut pod.uid);
     Some((lease.handle.get("run")?.parse().ok()?, pod))

@@ -1,6 +1,9 @@
 //! Lists and inspects leases. Both ask the API server, and never the cache.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use executor_plugin::Warning;
 use futures_util::StreamExt as _;
@@ -8,6 +11,7 @@ use reconciler_model::{
     drift::DriftKind,
     effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, Site, WorkloadState},
     id::{LogicalNodeId, Uuid},
+    observed::ProviderMetadata,
     redact::Redacted,
 };
 
@@ -15,13 +19,14 @@ use super::identity::Identity;
 use crate::{
     access::{archive::Capture, logs},
     api::{
-        client::{LEASES, PODS},
+        client::{LEASES, PODS, STATEFUL_SETS},
         error::ApiError,
-        objects::{Object, Pod},
+        objects::{Object, Pod, Set},
     },
     context::Cluster,
     names,
     pod::state::{Run, with_cause},
+    set::{form, lifecycle as set},
     workload::hook,
 };
 
@@ -40,6 +45,8 @@ pub(crate) async fn list(cluster: &Cluster, run: Uuid) -> Result<Listing, ApiErr
     let saving =
         futures_util::stream::iter(saving.collect::<Vec<_>>()).buffer_unordered(SAVES_AT_ONCE);
     drop(tokio::time::timeout(SAVE_TIME, saving.count()).await);
+    let sets = active_sets(cluster, &selector, &leases).await?;
+
     let (mut owned, mut unreadable) = (BTreeMap::new(), None);
     // A Pod counts too, because it may outlive a `ConfigMap` that someone deleted.
     let leases = leases.iter().map(|lease| (&lease.metadata, None));
@@ -49,6 +56,8 @@ pub(crate) async fn list(cluster: &Cluster, run: Uuid) -> Result<Listing, ApiErr
             unreadable = Some(&object.name);
             continue;
         };
+        let name = identity.name();
+        let has_set = names::set_of(&identity.pod()).is_some_and(|set| sets.contains(set));
         let kind = if pod.is_some() { "pod" } else { "ConfigMap" };
         let place = format!("{kind} in namespace {}", cluster.api.target.namespace).into();
         let lease = OwnedLease {
@@ -58,10 +67,10 @@ pub(crate) async fn list(cluster: &Cluster, run: Uuid) -> Result<Listing, ApiErr
             fence: identity.fence,
             revision: Some(identity.revision),
             endpoint: Some(identity.endpoint),
-            workload: workload(cluster, pod),
+            workload: workload(cluster, pod, has_set),
             site: Site { place, ..Site::default() },
         };
-        owned.insert(&object.name, lease);
+        owned.insert(name, lease);
     }
     let owned = owned.into_values().collect();
     Ok(match unreadable {
@@ -73,6 +82,25 @@ pub(crate) async fn list(cluster: &Cluster, run: Uuid) -> Result<Listing, ApiErr
     })
 }
 
+/// The names of the sets that replace their Pods.
+async fn active_sets(
+    cluster: &Cluster,
+    selector: &str,
+    leases: &[Object],
+) -> Result<BTreeSet<String>, ApiError> {
+    let mut names = BTreeSet::new();
+    if !leases.iter().any(|lease| Identity::of(&lease.metadata).is_some_and(|it| it.may_heal)) {
+        return Ok(names);
+    }
+
+    let sets = match cluster.api.list::<Set>(STATEFUL_SETS, selector).await {
+        Err(error) if error.has_code(403) && !cluster.cache.any(Pod::heals) => return Ok(names),
+        listed => listed?.0,
+    };
+    names.extend(sets.into_iter().filter(Set::is_active).map(|set| set.metadata.name));
+    Ok(names)
+}
+
 pub(crate) async fn inspect(
     cluster: &Cluster,
     run: Uuid,
@@ -80,10 +108,16 @@ pub(crate) async fn inspect(
     attempt: Uuid,
 ) -> Result<Inspection, ApiError> {
     let name = names::lease(slot, attempt);
-    let (lease, pod) = tokio::try_join!(
-        cluster.api.get::<Object>(LEASES, &name),
-        cluster.api.get::<Pod>(PODS, &name)
-    )?;
+    let lease: Option<Object> = cluster.api.get(LEASES, &name).await?;
+
+    // A Pod may outlive its lease, which knew its name.
+    let known = lease.as_ref().and_then(|lease| Identity::of(&lease.metadata));
+    let pod_name = known.map_or_else(|| format!("{}-0", names::set(slot, attempt)), |it| it.pod());
+    let mut pod: Option<Pod> = cluster.api.get(PODS, &pod_name).await?;
+    if lease.is_none() && pod.is_none() {
+        pod = cluster.api.get(PODS, &name).await?;
+    }
+
     let object = lease.as_ref().map(|it| &it.metadata).or(pod.as_ref().map(|it| &it.metadata));
     let Some(object) = object else { return Ok(Inspection::Absent) };
     let Some(identity) = Identity::of(object).filter(|it| it.run == run && it.attempt == attempt)
@@ -91,16 +125,19 @@ pub(crate) async fn inspect(
         let why = format!("{name} lacks the annotation {} of this node", names::LEASE).into();
         return Ok(Inspection::Unknown { why });
     };
-    let mut workload = workload(cluster, pod.as_ref());
+
+    let has_set = pod.as_ref().is_none_or(Pod::is_between_machines)
+        && set::find(cluster, &pod_name).await?.is_some_and(|set| set.is_active());
+    let mut workload = workload(cluster, pod.as_ref(), has_set);
     if let WorkloadState::Exited { tail, .. } = &mut workload {
-        let output = logs::tail(cluster, &name, names::NODE).await;
+        let output = logs::tail(cluster, &identity.pod(), names::NODE).await;
         *tail = Redacted::new(format!("{tail} {output}").trim());
     }
     if let Some(pod) = &pod {
         Capture::keep_if_done(cluster, pod).await;
     }
     let hook = match &lease {
-        Some(lease) => hook::last(cluster, &lease.metadata).await?,
+        Some(lease) => hook::last(cluster, &lease.metadata, &identity.pod()).await?,
         None => HookSight::Untold,
     };
     Ok(Inspection::Present {
@@ -112,9 +149,16 @@ pub(crate) async fn inspect(
 }
 
 /// A Pod that has not started is no workload yet. The start is repeated, and adopts it.
-fn workload(cluster: &Cluster, pod: Option<&Pod>) -> WorkloadState {
-    let Some(pod) = pod else { return WorkloadState::Absent };
-    match pod.run(names::NODE) {
+///
+/// With a set, the workload lasts while Kubernetes moves it to another Pod. It is only not ready.
+fn workload(cluster: &Cluster, pod: Option<&Pod>, has_set: bool) -> WorkloadState {
+    let Some(pod) = pod else {
+        let workload = ProviderMetadata::default().with_mark(ProviderMetadata::SELF_HEALING, true);
+        return if has_set { WorkloadState::Running { workload } } else { WorkloadState::Absent };
+    };
+
+    let is_moving = has_set && pod.is_between_machines();
+    match if is_moving { Run::Running } else { pod.run(names::NODE) } {
         Run::Waiting => WorkloadState::Absent,
         Run::Running if pod.may_be_forced(&cluster.options) => {
             let tail = format!("node {} did not confirm the end of the pod", pod.spec.node_name);
@@ -128,24 +172,44 @@ fn workload(cluster: &Cluster, pod: Option<&Pod>) -> WorkloadState {
     }
 }
 
-/// Warns of Pods that wait for a node or an image, and of those whose node is silent.
+/// Warns of Pods that wait for a node or an image, whose node is silent, or whose probes are outdated.
 pub(crate) async fn warnings(cluster: &Cluster, run: Uuid) -> Option<Vec<Warning>> {
     let cache = cluster.pods(run);
     cache.listed().await.ok()?;
-    let warning = |pod: &Pod| {
-        let identity = Identity::of(&pod.metadata)?;
-        let lease = identity.lease().id;
-        let mut warning = Warning::new(identity.slot, lease, DriftKind::Unhealthy);
-        warning.reason = Redacted::new(&pod.trouble()?).to_string();
+
+    let shape = cluster.shape();
+    let mut wanted = BTreeMap::new();
+    if let Some(shape) = &shape {
+        for group in shape.groups() {
+            wanted.insert(&group.group, (group.revision, form::terms(shape, group)));
+        }
+    }
+
+    let mut warnings = Vec::new();
+    for pod in cache.matching(|pod| pod.heals() || pod.trouble().is_some()) {
+        let Some(identity) = Identity::of(&pod.metadata) else { continue };
+        let (lease, group) = (identity.lease().id, &identity.slot.group);
+        let is_outdated = wanted.get(group).is_some_and(|(revision, terms)| {
+            !identity.revision.is_other_than(*revision)
+                && terms.as_ref() != Some(&pod.metadata.annotations.healing)
+        });
+
+        let (kind, reason) = match pod.trouble() {
+            Some(trouble) => (DriftKind::Unhealthy, Redacted::new(&trouble).to_string()),
+            None if is_outdated => (
+                DriftKind::Policy,
+                format!(
+                    "Kubernetes restarts and probes its Pods by the earlier policy; run `levelhead \
+                     restart --rolling {group}`"
+                ),
+            ),
+            None => continue,
+        };
+        let mut warning = Warning::new(identity.slot, lease, kind);
+        warning.reason = reason;
         "a running pod".clone_into(&mut warning.expected);
         warning.found = format!("pod {}", pod.metadata.name);
-        Some(warning)
-    };
-    Some(
-        cache
-            .matching(|pod| pod.trouble().is_some())
-            .iter()
-            .filter_map(|pod| warning(pod))
-            .collect(),
-    )
+        warnings.push(warning);
+    }
+    Some(warnings)
 }

@@ -7,9 +7,9 @@ use reconciler_model::{
     effect::{EffectFailure, FailureClass, NodeRequest},
     observed::LeaseFacts,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::identity::Identity;
+use super::identity::{Identity, pod_name};
 use crate::{
     api::{
         client::LEASES,
@@ -19,6 +19,7 @@ use crate::{
     context::Cluster,
     names,
     pod::remove::remove_named,
+    set::form::Form,
 };
 
 /// A lease that exists, and that an effect may act on.
@@ -38,6 +39,18 @@ impl Lease {
         let object = cluster.api.get::<Object>(LEASES, &name).await?.ok_or_else(gone)?.metadata;
         Ok(Self { identity: Identity::owned(ctx, &object)?, object })
     }
+
+    /// The metadata of an object that is deleted with this lease.
+    pub(crate) fn metadata(&self, cluster: &Cluster, name: &str) -> Value {
+        let Meta { name: owner, uid, .. } = &self.object;
+        let mut metadata = self.identity.metadata(cluster, name);
+
+        // `kubectl drain` refuses a Pod that has no controller.
+        metadata["ownerReferences"] = json!([
+            {"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": uid, "controller": true}
+        ]);
+        metadata
+    }
 }
 
 pub(crate) async fn create(
@@ -46,7 +59,16 @@ pub(crate) async fn create(
     request: &NodeRequest,
 ) -> Result<Leased, EffectFailure> {
     cluster.admit(ctx.fence)?;
-    let wanted = Identity::new(cluster, request, ctx.fence)?;
+    let mut wanted = Identity::new(cluster, request, ctx.fence)?;
+
+    // The Pods of a set are found only through the Service of their slot.
+    if !request.spec.network_attachments().is_empty()
+        && Form::of(cluster, &wanted, request).await?.is_some()
+    {
+        let slot = names::label(&request.slot.to_string());
+        wanted.endpoint.host = format!("{slot}.{}.svc", cluster.api.target.namespace).into();
+    }
+
     let object = json!({"metadata": wanted.metadata(cluster, &wanted.name())});
     let found: Object = match cluster.api.create_or_get(LEASES, &object).await {
         // Another provider of the group may have room.
@@ -77,8 +99,8 @@ pub(crate) async fn destroy(
     found.as_ref().map(|it| Identity::owned(ctx, &it.metadata)).transpose()?;
     let helper = names::helper(name);
     let remove = |pod| Box::pin(remove_named(cluster, ctx, pod, Duration::ZERO));
-    tokio::try_join!(remove(&helper), remove(name))?;
-    cluster.forwards.close(name);
+    tokio::try_join!(remove(&helper), remove(pod_name(lease)))?;
+    cluster.forwards.close(pod_name(lease));
     cluster.groups.update(cluster).await?;
     let Some(found) = found else { return Ok(()) };
     Ok(cluster.api.delete(LEASES, &found.metadata, None).await?)

@@ -36,6 +36,8 @@ use crate::{
 
 const POLL: Duration = Duration::from_millis(250);
 
+const ARCHITECTURE: &str = "kubernetes.io/arch";
+
 /// The time for a command to end in order once its caller is gone.
 const GRACE: Duration = Duration::from_secs(30);
 
@@ -54,7 +56,9 @@ enum PodError {
          pvc/{name} pod/{name}-0`"
     )]
     NotStarted { why: String, namespace: String, name: String },
-    #[error("{image} does not start, so the driver keeps its image: {why}")]
+    #[error(
+        "a Pod with {image} and `driver_spec` does not start, so the driver keeps its image and its Pod: {why}"
+    )]
     BadImage { image: String, why: String },
     #[error(
         "the driver's claim is gone, and nothing supervises the run's Pods and volumes; \
@@ -94,16 +98,16 @@ impl<'a> DriverPod<'a> {
         let mut claim = self.get(CLAIMS).await?;
         if claim.is_none() {
             let known = self.known_uuid().await?;
+            let has_objects =
+                if let Some(uuid) = known { self.has_objects(uuid).await? } else { false };
             match (known, purpose) {
-                (Some(_), PodUse::Install | PodUse::Update) => note(
+                (Some(_), PodUse::Install | PodUse::Update) if has_objects => note(
                     "warning: the driver's claim is gone; without a backup of its journal, a new \
                      one takes over the run's Pods and volumes"
                         .to_owned(),
                 ),
-                (None, PodUse::Install) => {}
-                (Some(uuid), PodUse::Start) if self.has_objects(uuid).await? => {
-                    return Err(PodError::Unsupervised);
-                }
+                (_, PodUse::Install) | (Some(_), PodUse::Update) => {}
+                (_, PodUse::Start) if has_objects => return Err(PodError::Unsupervised),
                 (_, PodUse::Update | PodUse::Start) => {
                     note(format!("note: {} has no driver of `{}`", api.target, self.run));
                     return Ok(false);
@@ -138,7 +142,7 @@ impl<'a> DriverPod<'a> {
                 self.delete(STATEFUL_SETS, &self.name).await?;
                 self.create(&claim).await?;
             }
-            Some(set) if purpose != PodUse::Start => self.update(&set, note).await?,
+            Some(set) if purpose != PodUse::Start => self.update(&set, &claim, note).await?,
             Some(_) => {}
         }
         if purpose != PodUse::Start
@@ -154,6 +158,9 @@ impl<'a> DriverPod<'a> {
                 name: self.name.clone(),
             });
         }
+        if purpose != PodUse::Start {
+            self.keep_architecture().await?;
+        }
         if purpose != PodUse::Start && !self.send_authorities().await? {
             note(
                 "warning: cannot give the driver this machine's certificate authorities, which it \
@@ -165,50 +172,120 @@ impl<'a> DriverPod<'a> {
     }
 
     async fn create(&self, claim: &Value) -> Result<(), ApiError> {
-        let Cluster { api, options, .. } = self.cluster;
+        let api = &self.cluster.api;
         let account = rights::account(api, &manifest::owned_by(claim)).await?;
-        let mut set = manifest::stateful_set(self.run, options, claim, &account);
-        // A quota may ask for limits.
+        let set = manifest::stateful_set(self.run, &self.cluster.options, claim, &account);
+        let set = self.within_quota(set).await?;
+        api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)
+    }
+
+    /// `set`, with limits if a quota asks for them.
+    async fn within_quota(&self, mut set: Value) -> Result<Value, ApiError> {
         if self.refusal(&set).await.is_some_and(|error| !error.is_over_quota()) {
-            set["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"] =
-                json!({"cpu": "1", "memory": "1Gi"});
+            let limits =
+                &mut set["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"];
+            if limits.is_null() {
+                *limits = json!({"cpu": "1", "memory": "1Gi"});
+            }
             if let Some(error) = self.refusal(&set).await {
                 return Err(error);
             }
         }
-        api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)
+        Ok(set)
     }
 
-    /// Replaces the Pod if the options name another image, and that starts.
-    async fn update(&self, set: &Value, note: &(dyn Fn(String) + Sync)) -> Result<(), PodError> {
+    /// Undoes edits of `set`. Replaces the Pod if the options or this release give it another spec, and that starts.
+    async fn update(
+        &self,
+        set: &Value,
+        claim: &Value,
+        note: &(dyn Fn(String) + Sync),
+    ) -> Result<(), PodError> {
         let Cluster { api, options, .. } = self.cluster;
-        let image = manifest::image(options);
-        if set["spec"]["template"]["spec"]["containers"][0]["image"] == image {
-            return Ok(());
+        let old = &set["spec"]["template"];
+        let mut account = old["spec"]["serviceAccountName"].clone();
+        match rights::account(api, &manifest::owned_by(claim)).await {
+            Ok(name) if account != self.name => account = name,
+            Ok(_) => {}
+            Err(error) => tracing::debug!(%error, "cannot update the driver's Role"),
         }
-        let secrets: Value =
-            options.pull_secrets.iter().map(|name| json!({"name": name})).collect();
-        let pod = json!({"containers": [{"name": names::NODE, "image": image}], "imagePullSecrets": secrets});
-        let mut trial = set["spec"]["template"]["spec"].clone();
-        trial["volumes"] = Value::Null;
-        trial["imagePullSecrets"] = secrets;
-        trial["restartPolicy"] = "Never".into();
-        trial["terminationGracePeriodSeconds"] = 1.into();
-        let container = &mut trial["containers"][0];
-        container["image"] = image.into();
+
+        let object = Meta::deserialize(&set["metadata"]).unwrap_or_default();
+        let wanted = manifest::stateful_set(self.run, options, claim, &account);
+        let digest =
+            |template: &Value| template["metadata"]["annotations"][manifest::OPTIONS].clone();
+        if digest(old) == digest(&wanted["spec"]["template"]) {
+            return Ok(api
+                .patch(STATEFUL_SETS, "", &object, json!({"spec": wanted["spec"]}))
+                .await?);
+        }
+
+        let mut spec = self.within_quota(wanted).await?["spec"].take();
+        let pod = &mut spec["template"]["spec"];
+        if let Some(architecture) = old["spec"]["nodeSelector"].get(ARCHITECTURE)
+            && pod["nodeSelector"].get(ARCHITECTURE).is_none()
+        {
+            pod["nodeSelector"][ARCHITECTURE] = architecture.clone();
+        }
+        self.try_out(pod.clone(), claim, note).await?;
+
+        note(
+            "note: restarting the driver's Pod with its new settings; the nodes keep running"
+                .to_owned(),
+        );
+        pod["$patch"] = "replace".into();
+        api.patch(STATEFUL_SETS, "", &object, json!({"spec": spec})).await?;
+        Ok(self.delete(PODS, &self.pod).await?)
+    }
+
+    /// Fails unless a Pod with `spec` starts. It gets no volumes, because the driver has the claim.
+    async fn try_out(
+        &self,
+        mut spec: Value,
+        claim: &Value,
+        note: &(dyn Fn(String) + Sync),
+    ) -> Result<(), PodError> {
+        let Cluster { api, options, .. } = self.cluster;
+        let mut container = spec["containers"][0].take();
         container["volumeMounts"] = Value::Null;
         container["command"] = json!(["sh", "-c", "sleep 60"]);
-        let metadata = json!({"generateName": format!("{}-trial-", self.name), "ownerReferences": set["metadata"]["ownerReferences"]});
-        let trial: Object = api.create(PODS, &json!({"metadata": metadata, "spec": trial})).await?;
+        spec["containers"] = json!([container]);
+        spec["initContainers"] = Value::Null;
+        spec["volumes"] = Value::Null;
+        spec["restartPolicy"] = "Never".into();
+        spec["terminationGracePeriodSeconds"] = 1.into();
+
+        let owners = &manifest::owned_by(claim)["ownerReferences"];
+        let metadata =
+            json!({"generateName": format!("{}-trial-", self.name), "ownerReferences": owners});
+        let trial: Object = api.create(PODS, &json!({"metadata": metadata, "spec": spec})).await?;
         let obstacle = self.obstacle(&trial.metadata.name, note).await;
         api.delete(PODS, &trial.metadata, None).await?;
-        if let Some(why) = obstacle? {
-            return Err(PodError::BadImage { image: image.to_owned(), why });
+
+        match obstacle? {
+            Some(why) => {
+                Err(PodError::BadImage { image: manifest::image(options).to_owned(), why })
+            }
+            None => Ok(()),
         }
-        note(format!("note: restarting the driver's Pod with {image}; the nodes keep running"));
-        let object = Meta::deserialize(&set["metadata"]).unwrap_or_default();
-        api.patch(STATEFUL_SETS, "", &object, json!({"spec": {"template": {"spec": pod}}})).await?;
-        Ok(self.delete(PODS, &self.pod).await?)
+    }
+
+    /// Keeps later Pods on machines like this one, because the claim gets a binary for it.
+    async fn keep_architecture(&self) -> Result<(), PodError> {
+        let Some(set) = self.get(STATEFUL_SETS).await? else { return Ok(()) };
+        if set["spec"]["template"]["spec"]["nodeSelector"].get(ARCHITECTURE).is_some() {
+            return Ok(());
+        }
+
+        for (machine, architecture) in [("x86_64", "amd64"), ("aarch64", "arm64")] {
+            if self.succeeds(r#"test "$(uname -m)" = "$1""#, machine, Vec::new()).await? {
+                let object = Meta::deserialize(&set["metadata"]).unwrap_or_default();
+                let pod = json!({"nodeSelector": {ARCHITECTURE: architecture}});
+                let patch = json!({"spec": {"template": {"spec": pod}}});
+                return Ok(self.cluster.api.patch(STATEFUL_SETS, "", &object, patch).await?);
+            }
+        }
+        Ok(())
     }
 
     async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
@@ -377,9 +454,15 @@ impl<'a> DriverPod<'a> {
         }
         self.delete(STATEFUL_SETS, &self.name).await?;
         self.delete(PODS, &self.pod).await?;
+
+        // Without the UUID, a later run would not find the volumes that are left.
+        let kinds = match self.known_uuid().await? {
+            Some(uuid) if !self.has_objects(uuid).await? => "configmap,pvc",
+            Some(_) | None => "pvc",
+        };
         Ok(Some(format!(
             "the driver's Pod is removed. Its claim keeps the run's history, secrets and backups; \
-             once you need none of them, run `kubectl delete -n {} pvc {}`",
+             once you need none of them, run `kubectl delete -n {} {kinds} {}`",
             self.cluster.api.target.namespace, self.name
         )))
     }

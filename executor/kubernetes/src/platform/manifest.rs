@@ -4,12 +4,12 @@ use executor_plugin::platform::DRIVER_STOPPED_FILE;
 use reconciler_model::id::RunName;
 use serde_json::{Value, json};
 
-use crate::{config::options::Options, names};
+use crate::{config::options::Options, names, pod::merge};
 
 const HOME: &str = "/levelhead";
 const USER: u32 = 65_532;
 pub(super) const LABEL: &str = "levelhead/driver";
-/// The annotation with the spec of the claim, before the cluster added its defaults.
+/// The annotation with the spec of the claim, or a digest of that of the Pod, before the cluster added its defaults.
 pub(super) const OPTIONS: &str = "levelhead/options";
 
 /// A `StatefulSet` adds a hash to its name in a label.
@@ -70,18 +70,19 @@ pub(super) fn stateful_set(
         },
         "volumeMounts": [
             {"name": "home", "mountPath": HOME},
-            {"name": "tmp", "mountPath": "/tmp"},
+            // `kubectl drain` and the autoscaler leave a Pod with an `emptyDir` where it is.
+            {"name": "home", "mountPath": "/tmp", "subPath": ".tmp"},
             {"name": "etc", "mountPath": "/etc/machine-id", "subPath": "machine-id"},
             {"name": "etc", "mountPath": "/etc/passwd", "subPath": "passwd"},
         ],
     });
     // The journal knows its machine by the first, and `ssh` needs the second.
-    let annotations = json!({
+    let mut annotations = json!({
         "levelhead/machine-id": claim["metadata"]["uid"],
         "levelhead/passwd": format!("levelhead:x:{USER}:{USER}::{HOME}:/bin/sh\n"),
     });
     let file = |name| json!({"path": name, "fieldRef": {"fieldPath": format!("metadata.annotations['levelhead/{name}']")}});
-    let pod = json!({
+    let mut pod = json!({
         "containers": [container],
         "serviceAccountName": account,
         "automountServiceAccountToken": true,
@@ -96,10 +97,12 @@ pub(super) fn stateful_set(
         },
         "volumes": [
             {"name": "home", "persistentVolumeClaim": {"claimName": name(run)}},
-            {"name": "tmp", "emptyDir": {}},
             {"name": "etc", "downwardAPI": {"items": [file("machine-id"), file("passwd")]}},
         ],
     });
+    merge::into_pod(&mut pod, &options.driver_spec);
+    annotations[OPTIONS] = names::digest(&pod.to_string()).into();
+
     json!({"metadata": owned_by(claim), "spec": {
         "replicas": 1,
         "serviceName": name(run),

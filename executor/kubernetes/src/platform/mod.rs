@@ -3,4 +3,4 @@
 mod driver_pod;
 mod manifest;
 mod review;
-mod rights;
+pub(crate) mod rights;

@@ -1,5 +1,7 @@
 //! Asks the cluster about a file before its plan.
 
+use std::time::Duration;
+
 use executor_plugin::platform::Review;
 use reconciler_model::desired::{ClusterShape, GroupKind};
 use serde_json::Value;
@@ -7,24 +9,33 @@ use serde_json::Value;
 use super::rights::RULES;
 use crate::{
     api::{
-        client::{BUDGETS, CLAIMS, INGRESSES, SECRETS, SERVICES},
+        client::{BUDGETS, CLAIMS, INGRESSES, SECRETS, SERVICES, SLICES, STATEFUL_SETS},
         error::ApiError,
         objects::Object,
     },
-    config::group::GroupTable,
     context::Cluster,
     resource::{defects, groups},
 };
 
+/// The longest that a silent cluster delays a command. The plan then reports it.
+const PATIENCE: Duration = Duration::from_secs(15);
+
 pub(super) async fn review(cluster: &Cluster, shape: &ClusterShape) -> Result<Review, ApiError> {
+    // A person may take longer to sign in.
+    cluster.api.client().await?;
+    let review = tokio::time::timeout(PATIENCE, ask(cluster, shape)).await;
+    review.unwrap_or_else(|late| Err(ApiError::Broken(late.to_string())))
+}
+
+async fn ask(cluster: &Cluster, shape: &ClusterShape) -> Result<Review, ApiError> {
     let mut review = architectures(cluster).await?;
     for rule in &RULES {
         let Some(feature) = need(cluster, shape, rule.resource) else { continue };
         let verbs = rule.lacking(&cluster.api).await?.join(", ");
         if !verbs.is_empty() {
+            let grant = rule.grant(&cluster.api.target.namespace, &cluster.api.user().await?);
             review.warnings.push(format!(
-                "the Role lacks `{verbs}` on {}, for {feature}; apply this version's \
-                 examples/kubernetes/rbac.yaml",
+                "the Role lacks `{verbs}` on {}, for {feature}; as an administrator, run `{grant}`",
                 rule.resource
             ));
         }
@@ -52,7 +63,7 @@ async fn add_conflicts(
             {
                 warnings.push(format!(
                     "the namespace has another Service `{name}`, so that name does not lead to \
-                     this group; use `{name}-0`, `{{service:NAME}}` or another namespace"
+                     this group; use `{{service:NAME}}` or another namespace"
                 ));
             }
         } else if group.policy.kind == GroupKind::Service
@@ -85,8 +96,12 @@ fn need(cluster: &Cluster, shape: &ClusterShape, resource: &str) -> Option<&'sta
             CLAIMS if !spec.volume_mounts().is_empty() => {
                 Some("the sizes and permissions of volumes")
             }
-            BUDGETS if GroupTable::read(spec).0.disruption_budget.is_some() => {
-                Some("`disruption_budget`")
+            BUDGETS if shape.disruption_budget(group).is_some() => Some("`disruption_budget`"),
+            STATEFUL_SETS if shape.needs_driver(group).is_none() => {
+                Some("Pods that heal without a driver")
+            }
+            SLICES if shape.services().any(|(_, service)| service.group == group.group) => {
+                Some("checking that a Service reaches its Pods")
             }
             SECRETS if !spec.all_secrets().secret_env.is_empty() => Some("secrets"),
             INGRESSES if has_domains() => Some("`domains`"),

@@ -1,15 +1,19 @@
 //! The rights that a driver needs, and the account that has them.
 
 use futures_util::future::try_join_all;
-use serde::de::IgnoredAny;
+use serde::{Deserialize as _, de::IgnoredAny};
 use serde_json::{Value, json};
 
-use crate::api::{client::Api, error::ApiError};
+use crate::{
+    api::{client::Api, error::ApiError, objects::Object},
+    names,
+};
 
 /// The account of `examples/kubernetes/rbac.yaml`.
 const SHIPPED: &str = "levelhead";
 
-pub(super) struct Rule {
+#[derive(Clone, Copy)]
+pub(crate) struct Rule {
     group: &'static str,
     pub(super) resource: &'static str,
     verbs: &'static str,
@@ -21,12 +25,16 @@ const fn rule(group: &'static str, resource: &'static str, verbs: &'static str) 
 
 const MANAGE: &str = "create get list patch delete";
 
-pub(super) static RULES: [Rule; 13] = [
+pub(crate) const SETS: Rule = rule("apps", "statefulsets", MANAGE);
+
+pub(super) static RULES: [Rule; 15] = [
     rule("", "namespaces", "get"),
     rule("", "configmaps", MANAGE),
     rule("", "pods", "create get list watch patch delete"),
     rule("", "pods/log", "get"),
     rule("", "services", MANAGE),
+    SETS,
+    rule("discovery.k8s.io", "endpointslices", "list"),
     rule("", "secrets", "create delete"),
     rule("networking.k8s.io", "ingresses", MANAGE),
     rule("", "persistentvolumeclaims", MANAGE),
@@ -39,7 +47,7 @@ pub(super) static RULES: [Rule; 13] = [
 
 impl Rule {
     /// The verbs that the credentials lack.
-    pub(super) async fn lacking(&self, api: &Api) -> Result<Vec<&'static str>, ApiError> {
+    pub(crate) async fn lacking(&self, api: &Api) -> Result<Vec<&'static str>, ApiError> {
         let verbs: Vec<_> = self.verbs.split(' ').collect();
         let mut reviews = Vec::new();
         for verb in &verbs {
@@ -52,6 +60,20 @@ impl Rule {
             .filter(|(_, is_allowed)| !is_allowed)
             .map(|(verb, _)| verb)
             .collect())
+    }
+
+    /// The commands with which an administrator grants this rule to `user`.
+    pub(super) fn grant(&self, namespace: &str, user: &str) -> String {
+        let Self { group, resource, verbs } = self;
+        let (role, verbs) = (format!("levelhead-{resource}"), verbs.replace(' ', ","));
+        let resource = format!("{resource}.{group}");
+        format!(
+            "kubectl -n {namespace} create role {role} --verb={verbs} --resource={}; \
+             kubectl -n {namespace} create rolebinding {role}-{:.6} --role={role} --user={}",
+            resource.trim_end_matches('.'),
+            names::digest(user),
+            shell_words::quote(user),
+        )
     }
 }
 
@@ -75,8 +97,17 @@ pub(super) async fn account(api: &Api, metadata: &Value) -> Result<Value, ApiErr
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
         "subjects": [{"kind": "ServiceAccount", "name": name}],
     });
-    api.create_or_get::<IgnoredAny>("roles", &json!({"metadata": metadata, "rules": rules}))
-        .await?;
+
+    // An earlier release has made the Role with fewer rules.
+    let mut role: Value =
+        api.create_or_get("roles", &json!({"metadata": metadata, "rules": rules})).await?;
+    let mut all = role["rules"].as_array().cloned().unwrap_or_default();
+    rules.retain(|rule| !all.contains(rule));
+    if !rules.is_empty() {
+        all.extend(rules);
+        let role = Object::deserialize(role.take()).unwrap_or_default();
+        api.patch("roles", "", &role.metadata, json!({"rules": all})).await?;
+    }
     api.create_or_get::<IgnoredAny>("rolebindings", &binding).await?;
     api.create_or_get::<IgnoredAny>("serviceaccounts", &json!({"metadata": metadata})).await?;
     Ok(name.clone())

@@ -3,7 +3,8 @@
 # As process 1, it also reaps the driver and its proxies.
 state=$1/state
 pid=
-rm -f "$LEVELHEAD_DRIVER_STOPPED_FILE"
+# /tmp is on the claim, and has what the last Pod has left.
+rm -rf /tmp/* /tmp/.[!.]*
 
 stop() {
     if [ -n "$pid" ] && kill "$pid"; then

@@ -9,12 +9,17 @@ use crate::{
 };
 
 pub(crate) async fn create(cluster: &Cluster, mut pod: Value) -> Result<Pod, ApiError> {
-    let taken = cluster.groups.update(cluster).await?;
-    // Otherwise `db` would lead to the database of another run.
+    hide_other_runs(cluster, &mut pod).await?;
+    Box::pin(claims::create_pod(cluster, &pod)).await
+}
+
+/// Keeps a name such as `db` from leading to the database of another run.
+pub(crate) async fn hide_other_runs(cluster: &Cluster, pod: &mut Value) -> Result<(), ApiError> {
+    let taken = cluster.groups.update(cluster).await?.taken.clone();
     if !taken.is_empty()
         && let Some(aliases) = pod["spec"]["hostAliases"].as_array_mut()
     {
         aliases.push(json!({"ip": "0.0.0.0", "hostnames": taken}));
     }
-    Box::pin(claims::create_pod(cluster, &pod)).await
+    Ok(())
 }

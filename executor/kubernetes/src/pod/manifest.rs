@@ -12,7 +12,10 @@ use reconciler_model::{
 };
 use serde_json::{Value, json};
 
-use super::settings::{self, DATA_DIR, Mounts};
+use super::{
+    merge,
+    settings::{self, DATA_DIR, Mounts},
+};
 use crate::{
     api::{
         client::SECRETS,
@@ -43,7 +46,7 @@ pub(crate) fn values<'a>(request: &'a NodeRequest, ports: &'a BTreeMap<String, u
 }
 
 /// Writes a filled text so that the kubelet expands its secrets and nothing else.
-pub(super) fn escaped(filled: &str) -> String {
+pub(crate) fn escaped(filled: &str) -> String {
     let part = |(index, part): (usize, &str)| {
         if index % 2 == 0 { part.replace('$', "$$") } else { format!("$({part})") }
     };
@@ -54,7 +57,7 @@ pub(crate) struct Manifest<'a> {
     cluster: &'a Cluster,
     lease: &'a Lease,
     request: &'a NodeRequest,
-    values: Values<'a>,
+    pub(crate) values: Values<'a>,
     table: GroupTable,
     mounts: Mounts,
     /// The variables of the agent. They include its token, so they are kept in the Secret.
@@ -108,7 +111,7 @@ impl<'a> Manifest<'a> {
         if data.is_empty() {
             return Ok(());
         }
-        let secret = json!({"metadata": self.metadata(name), "stringData": data});
+        let secret = json!({"metadata": self.lease.metadata(cluster, name), "stringData": data});
         cluster.api.delete_secret(name).await?;
         Ok(cluster.api.create::<serde::de::IgnoredAny>(SECRETS, &secret).await.map(drop)?)
     }
@@ -133,7 +136,12 @@ impl<'a> Manifest<'a> {
         container["readinessProbe"] = settings::health(&own, &self.values);
         container["stdin"] = spec.settings().open_stdin.into();
         container["tty"] = own.tty.into();
-        let mut pod = self.pod(&self.lease.object.name, names::NODE, container)?;
+
+        let name = self.lease.identity.pod();
+        let mut pod = self.pod(&name, names::NODE, container)?;
+        if let Some(set) = names::set_of(&name) {
+            pod["metadata"]["labels"][names::SET] = set.into();
+        }
         pod["metadata"]["annotations"][names::SESSION] = session.into();
         settings::spread(self.request, &mut pod);
         if own.network_mode.is_none() {
@@ -167,9 +175,19 @@ impl<'a> Manifest<'a> {
         if self.request.spec.container().init != Some(true) {
             container["targetContainerName"] = names::NODE.into();
         }
+
+        let given =
+            self.table.spec.get("containers").and_then(Value::as_array).into_iter().flatten();
+        for given in given.filter(|given| given["name"] == names::NODE) {
+            let shared = ["env", "envFrom", "volumeMounts"].into_iter();
+            let shared = shared.filter_map(|field| Some((field, given.get(field)?.clone())));
+            merge::into_container(&mut container, &shared.collect());
+        }
+
         // Such a container cannot mount single files.
-        let whole = self.mounts.mounts.iter().filter(|mount| mount.get("subPath").is_none());
-        container["volumeMounts"] = whole.cloned().collect();
+        if let Some(mounts) = container["volumeMounts"].as_array_mut() {
+            mounts.retain(|mount| mount.get("subPath").is_none());
+        }
         Ok(container)
     }
 
@@ -177,17 +195,9 @@ impl<'a> Manifest<'a> {
         words.iter().map(|word| Ok(escaped(&self.values.fill(word).map_err(invalid)?))).collect()
     }
 
-    fn metadata(&self, name: &str) -> Value {
-        let (mut metadata, owner) =
-            (self.lease.identity.metadata(self.cluster, name), &self.lease.object);
-        // `kubectl drain` refuses a Pod that has no controller.
-        metadata["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": owner.name, "uid": owner.uid, "controller": true}]);
-        metadata
-    }
-
     fn pod(&self, name: &str, role: &str, mut container: Value) -> Result<Value, EffectFailure> {
         let (cluster, spec) = (self.cluster, &self.request.spec);
-        let mut metadata = self.metadata(name);
+        let mut metadata = self.lease.metadata(cluster, name);
         metadata["labels"][names::ROLE] = role.into();
         let labels = spec.declared_labels().map(|entry| ("labels", entry));
         let annotations = self.table.annotations.iter().map(|entry| ("annotations", entry));
@@ -203,9 +213,8 @@ impl<'a> Manifest<'a> {
         let mut pod = json!({
             "containers": [container],
             "volumes": self.mounts.volumes,
-            // Levelhead supervises the node, and a restart by the kubelet would conflict with that.
             "restartPolicy": "Never",
-            "terminationGracePeriodSeconds": grace.map(|grace| grace.get().div_ceil(1_000).max(1)),
+            "terminationGracePeriodSeconds": grace.map(settings::seconds),
             "enableServiceLinks": false,
             "imagePullSecrets": pull_secrets.collect::<Value>(),
         });
@@ -216,8 +225,14 @@ impl<'a> Manifest<'a> {
                 (&cluster.api.target.namespace, &cluster.options.cluster_domain);
             pod["dnsConfig"]["searches"] = json!([format!("{subdomain}.{namespace}.svc.{domain}")]);
         }
-        self.table.spec.iter().for_each(|(field, value)| merge(&mut pod[field], value));
-        Ok(json!({"metadata": metadata, "spec": pod}))
+        merge::into_pod(&mut pod, &self.table.spec);
+
+        let mut pod = json!({"metadata": metadata, "spec": pod});
+        settings::mark_for_autoscaler(
+            &mut pod,
+            role == names::NODE && self.lease.identity.may_heal,
+        );
+        Ok(pod)
     }
 
     fn container(
@@ -269,13 +284,5 @@ impl<'a> Manifest<'a> {
         let plain =
             plain.iter().map(|(name, value)| json!({"name": name, "value": escaped(value)}));
         Ok(secrets.chain(plain).collect())
-    }
-}
-
-/// Merges tables key by key. Any other value replaces the old one.
-fn merge(into: &mut Value, from: &Value) {
-    match from.as_object().filter(|_| into.is_object()) {
-        Some(table) => table.iter().for_each(|(key, value)| merge(&mut into[key], value)),
-        None => from.clone_into(into),
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod create;
 pub(crate) mod manifest;
+pub(crate) mod merge;
 pub(crate) mod remove;
 pub(crate) mod settings;
 pub(crate) mod state;

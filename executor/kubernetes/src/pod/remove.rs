@@ -16,6 +16,8 @@ use crate::{
     context::{Cluster, in_time},
     lease::identity::Identity,
     names,
+    resource::traffic::PROPAGATION,
+    set::lifecycle as set,
 };
 
 /// The time beyond the grace period after which a Pod that still exists is reported.
@@ -23,16 +25,25 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The exit code after SIGKILL.
 const KILLED: i32 = 137;
 
-/// Removes the Pod of that name, if there is one.
+/// Removes the Pod of that name and its set, if they exist.
 pub(crate) async fn remove_named(
     cluster: &Cluster,
     ctx: &EffectContext,
     name: &str,
     grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
-    match cluster.api.get::<Pod>(PODS, name).await? {
-        Some(pod) => remove(cluster, ctx, &pod, grace).await,
-        None => Ok(Stopped::Gracefully),
+    let mut stopped = Stopped::Gracefully;
+
+    // Until it is gone, a set may create the Pod again.
+    loop {
+        if let Some(pod) = cluster.api.get::<Pod>(PODS, name).await? {
+            stopped = remove(cluster, ctx, &pod, grace).await?;
+            if !pod.heals() {
+                return Ok(stopped);
+            }
+        } else if !set::retire(cluster, ctx, name).await? {
+            return Ok(stopped);
+        }
     }
 }
 
@@ -40,14 +51,24 @@ pub(crate) async fn remove(
     cluster: &Cluster,
     ctx: &EffectContext,
     pod: &Pod,
-    grace: Duration,
+    mut grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
     let identity = Identity::owned(ctx, &pod.metadata)?;
     check_claims(cluster, pod).await?;
     let run = pod.run(names::NODE);
-    if run == Run::Running {
+    if run == Run::Running || pod.heals() {
         cluster.traffic.withdraw(cluster, pod).await?;
     }
+
+    // The Pod's own delay takes the place of that, and counts towards the grace period.
+    if pod.heals() && !identity.endpoint.ports.is_empty() && !grace.is_zero() {
+        grace += PROPAGATION;
+    }
+
+    if run == Run::Running && pod.restarts() > 0 {
+        Capture::before_restart(cluster, pod).await.save(cluster, &identity, "stdout").await;
+    }
+
     // The output goes with the Pod, so it is followed from before the deletion.
     let mut capture = Capture::default();
     if pod.is_node() && run != Run::Waiting {
@@ -99,6 +120,12 @@ async fn delete(
     // A grace period of zero would delete the object without waiting for the kubelet.
     let seconds = (grace.as_secs() + u64::from(grace.subsec_nanos() > 0)).max(1);
     cluster.api.delete(PODS, &pod.metadata, Some(seconds)).await?;
+
+    // The Pod goes first, or it would get the grace period that it was created with.
+    if pod.heals() {
+        set::retire(cluster, ctx, name).await?;
+    }
+
     let until = in_time(ctx.deadline).min(Instant::now() + grace + PATIENCE);
     let is_gone = |now: Option<&Pod>| match now {
         None => Some(true),

@@ -22,6 +22,8 @@ use crate::{
 /// The value of `{data}`.
 pub(super) const DATA_DIR: &str = "/levelhead/data";
 
+const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+
 /// The key of the Secret for the secret file at `index`. No variable has such a name.
 pub(super) fn file_key(index: usize) -> String {
     format!("{index}.file")
@@ -128,13 +130,37 @@ pub(super) fn health(own: &ContainerSettings, values: &Values<'_>) -> Value {
     let shell = ["/bin/sh", "-c"].into_iter().filter(|_| form == "CMD-SHELL").map(str::to_owned);
     let words =
         words.iter().map(|word| escaped(&values.fill(word).unwrap_or_else(|_| word.clone())));
-    let seconds = |length: Option<Millis>| length.map(|length| length.get().div_ceil(1_000).max(1));
     json!({
         "exec": {"command": shell.chain(words).collect::<Value>()},
-        "periodSeconds": seconds(check.interval),
-        "timeoutSeconds": seconds(check.timeout).unwrap_or(30),
+        "periodSeconds": check.interval.map(seconds),
+        "timeoutSeconds": check.timeout.map_or(30, seconds),
         "failureThreshold": check.retries,
     })
+}
+
+/// Kubernetes counts in whole seconds, and takes zero for its default.
+pub(crate) fn seconds(length: Millis) -> u64 {
+    length.get().div_ceil(1_000).max(1)
+}
+
+/// Tells the cluster's autoscaler whether it may move `pod` to another machine.
+pub(super) fn mark_for_autoscaler(pod: &mut Value, is_service: bool) {
+    let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    let marks: &[_] = if !is_service {
+        &[(SAFE_TO_EVICT, "false"), ("karpenter.sh/do-not-disrupt", "true")]
+    } else if volumes.any(|volume| !volume["hostPath"].is_null()) {
+        // Its files would stay behind.
+        &[]
+    } else {
+        &[(SAFE_TO_EVICT, "true")]
+    };
+
+    for (name, value) in marks {
+        let annotation = &mut pod["metadata"]["annotations"][name];
+        if annotation.is_null() {
+            *annotation = (*value).into();
+        }
+    }
 }
 
 pub(super) fn security(spec: &NodeSpec) -> Value {

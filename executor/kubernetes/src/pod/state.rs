@@ -3,7 +3,7 @@
 use reconciler_model::{effect::ExitStatus, observed::ProviderMetadata, redact::Redacted};
 
 use crate::{
-    api::objects::{Condition, ContainerStatus, Pod},
+    api::objects::{Condition, ContainerStatus, Pod, StateDetail},
     config::options::Options,
     names,
 };
@@ -38,9 +38,46 @@ impl Pod {
         !self.spec.scheduling_gates.is_empty()
     }
 
+    /// True if the kubelet restarts and probes it, and a set replaces it once its node has joined.
+    pub(crate) const fn heals(&self) -> bool {
+        !self.metadata.annotations.healing.is_empty()
+    }
+
+    /// True if such a Pod does not run, through no fault of its program or its settings.
+    pub(crate) fn is_between_machines(&self) -> bool {
+        if !self.heals() {
+            return false;
+        }
+
+        // The kubelet gives that reason if it lacks memory or disk, which the program may have used up.
+        let is_moved = self.disruption().is_some() && self.status.reason != "Evicted";
+        is_moved || self.run(names::NODE) == Run::Waiting
+    }
+
+    pub(crate) fn restarts(&self) -> u32 {
+        self.container(names::NODE).map_or(0, |container| container.restart_count)
+    }
+
     /// The metadata of the workload that this Pod is.
     pub(crate) fn handle(&self) -> ProviderMetadata {
-        ProviderMetadata::new([("uid".to_owned(), self.metadata.uid.clone())].into())
+        let handle = ProviderMetadata::new([("uid".to_owned(), self.metadata.uid.clone())].into());
+        if !self.heals() {
+            return handle;
+        }
+        handle.with_mark(ProviderMetadata::SELF_HEALING, true).with_host_restarts(self.restarts())
+    }
+
+    /// The reason why Kubernetes sends this Pod no traffic, if it does not.
+    pub(crate) fn unready(&self) -> Option<String> {
+        if let Some(why) = self.disruption().or_else(|| self.trouble()) {
+            return Some(why);
+        }
+        if self.condition("Ready", "True").is_some() {
+            return None;
+        }
+
+        let why = self.condition("Ready", "False").map_or("it is starting", |it| &it.message);
+        Some(format!("Kubernetes does not count its Pod as ready: {why}"))
     }
 
     pub(crate) fn container(&self, name: &str) -> Option<&ContainerStatus> {
@@ -50,32 +87,60 @@ impl Pod {
     }
 
     pub(crate) fn run(&self, container: &str) -> Run {
-        let state = self.container(container).map(|it| &it.state);
-        if let Some(end) = state.and_then(|state| state.terminated.as_ref()) {
-            let (disruption, reason) = (self.disruption(), end.reason.as_str());
-            let status = match end.exit_code {
-                // A job that handles SIGTERM has not done its work, and the kubelet makes up a code
-                // for a container that it has lost.
-                0 if disruption.is_some() => ExitStatus::Unknown,
-                _ if reason == "ContainerStatusUnknown" => ExitStatus::Unknown,
-                code @ 129..=192 => ExitStatus::Signal(code - 128),
-                code => ExitStatus::Code(code),
-            };
-            let cause = match reason {
-                "OOMKilled" => Some("it ran out of memory (OOMKilled)".to_owned()),
-                "" | "Completed" | "Error" => disruption,
-                _ => disruption.or_else(|| Some(format!("{reason}: {}", end.message))),
-            };
-            return Run::Ended { status, cause };
+        if let Some(ContainerStatus { state, last_state, .. }) = self.container(container) {
+            // After a crash, a container waits for the kubelet's backoff.
+            let last = state.waiting.as_ref().and(last_state.terminated.as_ref());
+            if let Some(end) = state.terminated.as_ref().or(last) {
+                return self.ended(end);
+            }
         }
         if matches!(self.status.phase.as_str(), "Failed" | "Succeeded") {
             return Run::Ended { status: ExitStatus::Unknown, cause: self.disruption() };
         }
-        if state.is_some_and(|state| state.running.is_some()) { Run::Running } else { Run::Waiting }
+
+        let runs = self.container(container).is_some_and(|it| it.state.running.is_some());
+        if runs { Run::Running } else { Run::Waiting }
+    }
+
+    /// The state of a cached Pod's workload. It has also ended if the kubelet has restarted it under
+    /// this driver's watch, or if a set has made a Pod that cannot start.
+    pub(crate) fn outcome(&self) -> Run {
+        let last = self.container(names::NODE).and_then(|it| it.last_state.terminated.as_ref());
+        match (self.run(names::NODE), last, self.blocked(names::NODE)) {
+            (Run::Running, Some(end), _) if self.restarts() > self.earlier_restarts => {
+                self.ended(end)
+            }
+            (Run::Waiting, _, Some((why, true))) => {
+                Run::Ended { status: ExitStatus::Unknown, cause: Some(why) }
+            }
+            (run, ..) => run,
+        }
+    }
+
+    fn ended(&self, end: &StateDetail) -> Run {
+        let (disruption, reason) = (self.disruption(), end.reason.as_str());
+        let status = match end.exit_code {
+            // A job that handles SIGTERM has not done its work, and the kubelet makes up a code
+            // for a container that it has lost.
+            0 if disruption.is_some() => ExitStatus::Unknown,
+            _ if reason == "ContainerStatusUnknown" => ExitStatus::Unknown,
+            code @ 129..=192 => ExitStatus::Signal(code - 128),
+            code => ExitStatus::Code(code),
+        };
+        let cause = match reason {
+            "OOMKilled" => Some("it ran out of memory (OOMKilled)".to_owned()),
+            "" | "Completed" | "Error" => disruption,
+            _ => disruption.or_else(|| Some(format!("{reason}: {}", end.message))),
+        };
+        Run::Ended { status, cause }
     }
 
     /// The reason why the cluster or a person ends this Pod.
     pub(crate) fn disruption(&self) -> Option<String> {
+        if !self.metadata.annotations.finished.is_empty() {
+            return None;
+        }
+
         let (reason, message) = match self.condition("DisruptionTarget", "True") {
             _ if !self.status.reason.is_empty() => (&self.status.reason, &self.status.message),
             Some(condition) => (&condition.reason, &condition.message),
@@ -111,6 +176,7 @@ impl Pod {
         let what = match reason {
             "" | "ContainerCreating" | "PodInitializing" => return None,
             _ if waiting.message.contains(crate::workload::room::KEY) => return None,
+            "CrashLoopBackOff" => "the program keeps exiting",
             _ if reason.contains("Image") => "the image cannot be pulled",
             _ => "the container cannot be created",
         };

@@ -85,7 +85,7 @@ fn variable<'a>(container: &'a Value, name: &str) -> Option<&'a str> {
 }
 
 #[test]
-fn a_pod_belongs_to_its_lease_and_is_never_restarted_by_the_kubelet() {
+fn a_bare_pod_belongs_to_its_lease_and_is_never_restarted_by_the_kubelet() {
     let pod = pod(plain());
     let (metadata, spec) = (&pod["metadata"], &pod["spec"]);
     let owner = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": metadata["name"], "uid": "lease-uid", "controller": true}]);
@@ -191,6 +191,46 @@ fn the_group_table_extends_the_pod_but_cannot_replace_its_identity() {
     assert_eq!(spec["priorityClassName"], "high");
     assert_eq!(spec["securityContext"]["runAsNonRoot"], true);
     assert_eq!(spec["securityContext"]["fsGroupChangePolicy"], "OnRootMismatch");
+}
+
+#[test]
+fn containers_and_volumes_of_the_group_table_merge_by_name() {
+    let own = json!({
+        "name": "node",
+        "env": [{"name": "LEVELHEAD_SLOT", "value": "other"}, {"name": "A", "value": "1"}],
+        "volumeMounts": [{"name": "settings", "mountPath": "/etc/app"}],
+    });
+    let given = json!({
+        "containers": [{"name": "proxy", "image": "proxy:1"}, own],
+        "volumes": [{"name": "settings", "configMap": {"name": "theirs"}}],
+    });
+    let mut spec = spec_for("kubernetes", &json!({"spec": given}));
+    spec.boot.command = words(&["app", "{data}"]);
+
+    let pod = pod(spec.clone());
+    let (containers, volumes) = (&pod["spec"]["containers"], &pod["spec"]["volumes"]);
+    assert_eq!(
+        (&containers[0]["command"][0], &containers[1]["name"]),
+        (&json!("app"), &json!("proxy"))
+    );
+    assert_eq!(variable(&containers[0], "LEVELHEAD_SLOT"), Some("other"));
+    assert_eq!(variable(&containers[0], "LEVELHEAD_ORDINAL"), Some("1"));
+    assert_eq!(
+        (&volumes[0]["name"], &volumes[1]["name"]),
+        (&json!("volume-0"), &json!("settings"))
+    );
+
+    let hook = build(spec, |manifest| manifest.beside("hook-1", &[], HookPoint::PreStop)).unwrap();
+    assert_eq!(variable(&hook, "A"), Some("1"));
+    assert_eq!(hook["volumeMounts"][1]["mountPath"], "/etc/app");
+}
+
+#[test]
+fn autoscalers_are_told_to_spare_a_job_unless_its_file_says_otherwise() {
+    let table = json!({"annotations": {"karpenter.sh/do-not-disrupt": "false"}});
+    let annotations = pod(spec_for("kubernetes", &table))["metadata"]["annotations"].take();
+    assert_eq!(annotations["cluster-autoscaler.kubernetes.io/safe-to-evict"], "false");
+    assert_eq!(annotations["karpenter.sh/do-not-disrupt"], "false");
 }
 
 #[test]

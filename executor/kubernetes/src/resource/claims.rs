@@ -55,20 +55,29 @@ async fn mounted(cluster: &Cluster, pod: &Value) -> Result<Vec<Meta>, ApiError> 
     Ok(claims)
 }
 
-/// Creates `pod` so that it can write to its claims.
-pub(crate) async fn create_pod(cluster: &Cluster, pod: &Value) -> Result<Pod, ApiError> {
+/// `pod` with the groups that it needs to write to its claims. `None` if it needs none.
+pub(crate) async fn opened(cluster: &Cluster, pod: &Value) -> Result<Option<Value>, ApiError> {
     let claims = mounted(cluster, pod).await?;
     let contents: Vec<_> = claims.iter().map(|claim| claim.annotations.content.as_str()).collect();
-    if contents.iter().any(|content| !content.is_empty()) {
-        let mut opened = pod.clone();
-        let context = &mut opened["spec"]["securityContext"];
-        if contents.contains(&EMPTY) && !contents.contains(&"") && context["fsGroup"].is_null() {
-            context["fsGroup"] = GROUP.into();
-            context["fsGroupChangePolicy"] = "OnRootMismatch".into();
-        }
-        let others = context["supplementalGroups"].as_array().into_iter().flatten().cloned();
-        let groups = contents.iter().filter_map(|content| content.parse::<u32>().ok());
-        context["supplementalGroups"] = others.chain(groups.map(Value::from)).collect();
+    if contents.iter().all(|content| content.is_empty()) {
+        return Ok(None);
+    }
+
+    let mut opened = pod.clone();
+    let context = &mut opened["spec"]["securityContext"];
+    if contents.contains(&EMPTY) && !contents.contains(&"") && context["fsGroup"].is_null() {
+        context["fsGroup"] = GROUP.into();
+        context["fsGroupChangePolicy"] = "OnRootMismatch".into();
+    }
+    let others = context["supplementalGroups"].as_array().into_iter().flatten().cloned();
+    let groups = contents.iter().filter_map(|content| content.parse::<u32>().ok());
+    context["supplementalGroups"] = others.chain(groups.map(Value::from)).collect();
+    Ok(Some(opened))
+}
+
+/// Creates `pod` so that it can write to its claims.
+pub(crate) async fn create_pod(cluster: &Cluster, pod: &Value) -> Result<Pod, ApiError> {
+    if let Some(opened) = opened(cluster, pod).await? {
         match cluster.api.create_or_get(PODS, &opened).await {
             // The namespace may assign the groups itself, as on OpenShift.
             Err(error) if error.has_code(403) && !error.may_pass() => {}

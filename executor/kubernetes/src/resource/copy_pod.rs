@@ -1,6 +1,5 @@
 //! Builds the Pod that copies a claim, in the forms that a guarded namespace may ask for.
 
-use executor_plugin::ResourceDirectory;
 use reconciler_model::{desired::NodeSpec, id::ResourceName};
 use serde_json::{Value, json};
 
@@ -26,8 +25,7 @@ pub(super) fn forms(
     claim: &Meta,
     node: Option<&str>,
 ) -> Vec<Value> {
-    let (options, shape) =
-        (&cluster.options, cluster.resources.get().and_then(ResourceDirectory::live_shape));
+    let (options, shape) = (&cluster.options, cluster.shape());
     let specs = shape.iter().flat_map(|shape| shape.groups()).map(|group| &*group.spec);
     let mount = |spec: &NodeSpec| spec.volume_mounts().into_iter().find(|it| it.name == *volume);
     let mut users: Vec<_> = specs.filter(|spec| mount(spec).is_some()).collect();
@@ -68,7 +66,7 @@ pub(super) fn forms(
 
 /// The user and the `fsGroup` of the nodes that mount `volume`, if `boot.user` names both.
 pub(super) fn owner(cluster: &Cluster, volume: &ResourceName) -> Option<(u32, u32)> {
-    let shape = cluster.resources.get().and_then(ResourceDirectory::live_shape)?;
+    let shape = cluster.shape()?;
     let mounts = |spec: &&NodeSpec| spec.volume_mounts().iter().any(|mount| mount.name == *volume);
     let mut specs = shape.groups().map(|group| &*group.spec).filter(mounts);
     specs.find_map(|spec| {

@@ -1,4 +1,4 @@
-//! Finds the Ingresses that visitors cannot use, and the claims that are deleted or have not grown.
+//! Finds the Services and Ingresses that visitors cannot use, and the claims that are deleted or have not grown.
 
 use std::{
     io,
@@ -9,17 +9,23 @@ use std::{
 
 use executor_plugin::Defect;
 use executor_util::mutex::locked;
-use reconciler_model::{desired::ClusterShape, id::ResourceId, redact::Redacted};
+use reconciler_model::{
+    desired::ClusterShape,
+    id::{ResourceId, ResourceName},
+    redact::Redacted,
+};
 use rustls::{
     CertificateError, ClientConfig, ClientConnection,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
 
 use super::{
     claims::{self, Resize},
+    endpoints, groups,
     owned::Owned,
 };
 use crate::{
@@ -27,47 +33,145 @@ use crate::{
     api::{
         client::{CLAIMS, INGRESSES},
         error::ApiError,
+        objects::Pod,
     },
     context::Cluster,
+    names,
+    workload::watch,
 };
 
 /// The time between two checks, while nothing is wrong and the shape stays the same.
 const PERIOD: Duration = Duration::from_mins(1);
 const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
 
-/// The last check that has found nothing.
 #[derive(Default)]
-pub(crate) struct Defects(Mutex<Option<(Instant, Arc<ClusterShape>)>>);
+pub(crate) struct Defects(Mutex<Checked>);
+
+#[derive(Default)]
+struct Checked {
+    shape: Option<Arc<ClusterShape>>,
+    /// The time of the last check of claims and Ingresses under that shape, if it has found nothing.
+    clean_at: Option<Instant>,
+    repaired_at: Option<Instant>,
+    /// The services that had ready Pods and no endpoints in the last check.
+    without_endpoints: Vec<ResourceName>,
+}
 
 impl Defects {
     pub(super) async fn current(&self, cluster: &Cluster) -> Option<Vec<Defect>> {
-        let shape = cluster.resources.get()?.live_shape()?;
-        if let Err(error) = cluster.groups.update(cluster).await {
+        let shape = cluster.shape()?;
+        if let Err(error @ ApiError::Refused { code: 401 | 403, .. }) =
+            cluster.api.read::<IgnoredAny>(&cluster.api.path("")).await
+        {
+            return Some(of_refusal(cluster, &shape, &error));
+        }
+
+        if let Err(error) = self.repair(cluster, &shape).await {
             tracing::debug!(%error, "cannot check the objects of the groups");
         }
-        if locked(&self.0)
-            .as_ref()
-            .is_some_and(|(at, seen)| at.elapsed() < PERIOD && Arc::ptr_eq(seen, &shape))
-        {
-            return Some(Vec::new());
-        }
-        let found = tokio::try_join!(
-            of_deleted_claims(cluster, &shape),
-            of_ingresses(cluster, &shape),
-            of_claims(cluster, &shape)
-        );
-        let (mut all, ingresses, claims) = found
+
+        let found =
+            tokio::try_join!(self.of_services(cluster, &shape), self.of_others(cluster, &shape));
+        let (services, others) = found
             .inspect_err(|error| tracing::debug!(%error, "cannot check the cluster's resources"))
             .ok()?;
+        Some(services.into_iter().chain(others).collect())
+    }
+
+    async fn repair(&self, cluster: &Cluster, shape: &Arc<ClusterShape>) -> Result<(), ApiError> {
+        let repaired_at = {
+            let mut checked = locked(&self.0);
+            if checked.shape.replace(Arc::clone(shape)).is_none_or(|old| !Arc::ptr_eq(&old, shape))
+            {
+                checked.clean_at = None;
+                // A Pod may now have outdated probes.
+                cluster.cache.troubles_changed().notify_one();
+            }
+            checked.repaired_at
+        };
+
+        cluster.groups.update(cluster).await?;
+        if repaired_at.is_none_or(|at| at.elapsed() > groups::TRUST) {
+            for pod in cluster.pods(shape.uuid).matching(|pod| pod.is_node() && !pod.heals()) {
+                watch::end_sidecars(cluster, &pod).await;
+            }
+            cluster.sets.repair(cluster, shape.uuid).await?;
+            locked(&self.0).repaired_at = Some(Instant::now());
+        }
+        Ok(())
+    }
+
+    /// A group without ready Pods is reported as down, and endpoints follow a Pod with a delay.
+    async fn of_services(
+        &self,
+        cluster: &Cluster,
+        shape: &ClusterShape,
+    ) -> Result<Vec<Defect>, ApiError> {
+        let mut lacking = Vec::new();
+        for (name, service) in shape.services() {
+            let group = names::label(service.group.as_str());
+            let serves = |pod: &Pod| {
+                let labels = &pod.metadata.labels;
+                labels.group == group && labels.serving == "true" && pod.unready().is_none()
+            };
+            if cluster.pods(shape.uuid).any(serves)
+                && endpoints::ready(cluster, shape.uuid, name)
+                    .await?
+                    .is_some_and(|it| it.is_empty())
+            {
+                lacking.push(name.clone());
+            }
+        }
+
+        let earlier = std::mem::replace(&mut locked(&self.0).without_endpoints, lacking.clone());
+        let why = Redacted::new(
+            "its Service has no ready endpoints, although it has ready Pods; see `kubectl get endpointslices`",
+        );
+        let lasting = lacking.into_iter().filter(|name| earlier.contains(name));
+        Ok(lasting.map(|name| Defect { id: ResourceId::service(name), why: why.clone() }).collect())
+    }
+
+    async fn of_others(
+        &self,
+        cluster: &Cluster,
+        shape: &ClusterShape,
+    ) -> Result<Vec<Defect>, ApiError> {
+        if locked(&self.0).clean_at.is_some_and(|at| at.elapsed() < PERIOD) {
+            return Ok(Vec::new());
+        }
+
+        let (mut all, ingresses, claims) = tokio::try_join!(
+            of_deleted_claims(cluster, shape),
+            of_ingresses(cluster, shape),
+            of_claims(cluster, shape)
+        )?;
         for (id, why) in ingresses {
             all.push(Defect { id, why });
         }
         for claim in claims {
             all.push(Defect { why: Redacted::new(&claim.to_string()), id: claim.volume });
         }
-        *locked(&self.0) = all.is_empty().then(|| (Instant::now(), shape));
-        Some(all)
+        locked(&self.0).clean_at = all.is_empty().then(Instant::now);
+        Ok(all)
     }
+}
+
+/// Refused credentials concern each service in the cluster. Without one, another resource reports them.
+fn of_refusal(cluster: &Cluster, shape: &ClusterShape, error: &ApiError) -> Vec<Defect> {
+    let mut ids = Vec::new();
+    for (name, service) in shape.services() {
+        if cluster.groups_of(shape).any(|group| group.group == service.group) {
+            ids.push(ResourceId::service(name.clone()));
+        }
+    }
+    if ids.is_empty() {
+        ids.extend(
+            cluster.groups_of(shape).find_map(|group| group.spec.resources().into_iter().next()),
+        );
+    }
+
+    let why = Redacted::new(&error.to_string());
+    ids.into_iter().map(|id| Defect { id, why: why.clone() }).collect()
 }
 
 pub(crate) struct SmallClaim {

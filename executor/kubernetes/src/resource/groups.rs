@@ -1,23 +1,29 @@
-//! The objects of a whole group: a headless Service with its name, and its disruption budget.
+//! The objects of a whole group: headless Services with its name and those of its slots, and its budget.
 //!
 //! They are updated with the Pods, and by a supervising driver. A refusal fails no node, and the plan has warned of it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use reconciler_model::desired::{ClusterShape, GroupKind, RunNodeGroupSpec};
+use futures_util::future::try_join_all;
+use reconciler_model::{
+    desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
+    id::{GroupId, LogicalNodeId},
+};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+use super::drift;
 use crate::{
     api::{
-        client::{BUDGETS, SERVICES},
+        client::{BUDGETS, PODS, SERVICES},
         error::ApiError,
-        objects::Object,
+        objects::{Meta, Object, Pod},
     },
-    config::group::GroupTable,
     context::Cluster,
     names,
 };
@@ -25,7 +31,8 @@ use crate::{
 const ROLE: &str = "group";
 
 /// The time after which unchanged objects are checked again.
-const TRUST: Duration = Duration::from_mins(1);
+pub(super) const TRUST: Duration = Duration::from_secs(10);
+const CREATES_AT_ONCE: usize = 16;
 
 /// The spec of each object, by its name.
 type Specs = BTreeMap<String, Value>;
@@ -33,15 +40,25 @@ type Specs = BTreeMap<String, Value>;
 #[derive(Default, PartialEq)]
 struct Wanted {
     services: Specs,
+    /// The size of each group whose slots need Services, because a set gives its Pods other host names.
+    slots: BTreeMap<GroupId, u32>,
     budgets: Specs,
+}
+
+/// The names that the run's Pods cannot rely on.
+#[derive(Default)]
+pub(crate) struct Conflicts {
+    /// The names of groups and slots that lead to another run.
+    pub(crate) taken: Vec<String>,
+    /// The wanted objects that the run does not have.
+    pub(crate) unavailable: BTreeSet<String>,
 }
 
 #[derive(Default)]
 struct Applied {
     wanted: Wanted,
     at: Option<Instant>,
-    /// The names that lead to the groups of another run.
-    taken: Vec<String>,
+    conflicts: Arc<Conflicts>,
 }
 
 #[derive(Default)]
@@ -60,94 +77,159 @@ fn wanted(cluster: &Cluster, shape: &ClusterShape) -> Wanted {
         let label = names::label(group.group.as_str());
         let is_here =
             group.count > 0 && cluster.groups_of(shape).any(|own| own.group == group.group);
+        let is_member = |pod: &Pod| pod.metadata.labels.group == label && !pod.is_deleted();
+        let pods = cluster.pods(shape.uuid);
         let mut selector =
             json!({names::RUN: shape.uuid, names::GROUP: label, names::ROLE: names::NODE});
-        if has_name(group)
-            && (is_here
-                || cluster
-                    .pods(shape.uuid)
-                    .any(|pod| pod.metadata.labels.group == label && !pod.is_deleted()))
-        {
-            wanted.services.insert(
-                group.group.to_string(),
-                json!({"clusterIP": "None", "selector": selector}),
-            );
+
+        if has_name(group) && (is_here || pods.any(is_member)) {
+            let spec = json!({"clusterIP": "None", "selector": selector});
+            wanted.services.insert(group.group.to_string(), spec);
         }
-        if is_here && let Some(budget) = GroupTable::read(&group.spec).0.disruption_budget {
+
+        let gets_sets = is_here && shape.needs_driver(group).is_none();
+        if !group.spec.network_attachments().is_empty()
+            && (gets_sets || pods.any(|pod| pod.heals() && is_member(pod)))
+        {
+            wanted.slots.insert(group.group.clone(), group.count);
+        }
+
+        if is_here && let Some(budget) = shape.disruption_budget(group) {
             if shape.services().any(|(_, service)| service.group == group.group) {
                 selector[names::SERVING] = "true".into();
             }
             // Kubernetes cannot ask for the size of the group, so it cannot use `maxUnavailable`.
-            let spec = json!({"minAvailable": group.count.saturating_sub(budget.get()), "selector": {"matchLabels": selector}});
+            let least = group.count.saturating_sub(budget);
+            let spec = json!({"minAvailable": least, "selector": {"matchLabels": selector}});
             wanted.budgets.insert(names::label(&format!("{}-{}", shape.run, group.group)), spec);
         }
     }
     wanted
 }
 
+fn slot_names(group: &GroupId, count: u32) -> impl Iterator<Item = String> {
+    (0..count).map(|index| names::label(&LogicalNodeId::new(group.clone(), index).to_string()))
+}
+
 impl Groups {
-    /// Returns the names of the run's groups that another run in the namespace has.
-    pub(crate) async fn update(&self, cluster: &Cluster) -> Result<Vec<String>, ApiError> {
+    /// Makes the objects match the shape, unless they did a moment ago.
+    pub(crate) async fn update(&self, cluster: &Cluster) -> Result<Arc<Conflicts>, ApiError> {
         let mut applied = self.0.lock().await;
-        let Some(shape) =
-            cluster.resources.get().and_then(executor_plugin::ResourceDirectory::live_shape)
-        else {
-            return Ok(Vec::new());
-        };
+        let Some(shape) = cluster.shape() else { return Ok(Arc::default()) };
+
         let wanted = wanted(cluster, &shape);
         if applied.wanted != wanted || applied.at.is_none_or(|at| at.elapsed() > TRUST) {
-            let taken =
-                unless_refused(Box::pin(apply(cluster, &shape, SERVICES, &wanted.services)).await)?;
-            unless_refused(Box::pin(apply(cluster, &shape, BUDGETS, &wanted.budgets)).await)?;
-            *applied = Applied { wanted, at: Some(Instant::now()), taken };
+            let conflicts = Box::pin(apply_names(cluster, &shape, &wanted)).await?;
+            let budgets = list(cluster, BUDGETS).await?;
+            Box::pin(apply(cluster, &shape, BUDGETS, &wanted.budgets, &budgets)).await?;
+            *applied = Applied { wanted, at: Some(Instant::now()), conflicts: Arc::new(conflicts) };
         }
-        Ok(applied.taken.clone())
+        Ok(Arc::clone(&applied.conflicts))
     }
 }
 
-fn unless_refused(result: Result<Vec<String>, ApiError>) -> Result<Vec<String>, ApiError> {
+async fn apply_names(
+    cluster: &Cluster,
+    shape: &ClusterShape,
+    wanted: &Wanted,
+) -> Result<Conflicts, ApiError> {
+    let (run, found) = (shape.uuid.to_string(), list(cluster, SERVICES).await?);
+    let mut specs = wanted.services.clone();
+    let mut conflicts = Conflicts::default();
+
+    let mut missing = BTreeSet::new();
+    for slot in wanted.slots.iter().flat_map(|(group, count)| slot_names(group, *count)) {
+        let selector = json!({names::RUN: run, names::SLOT: slot, names::ROLE: names::NODE});
+        let spec =
+            json!({"clusterIP": "None", "selector": selector, "publishNotReadyAddresses": true});
+        missing.extend((!found.contains_key(&slot)).then(|| slot.clone()));
+        specs.insert(slot, spec);
+    }
+
+    // A Service comes first in a Pod's search list, so it would take the name from another run's slot.
+    if !missing.is_empty() {
+        let others = format!("{}={},{}!={run}", names::ROLE, names::NODE, names::RUN);
+        for Object { metadata, .. } in cluster.api.list(PODS, &others).await?.0 {
+            if missing.contains(&metadata.labels.slot) {
+                specs.remove(&metadata.labels.slot);
+                conflicts.unavailable.insert(metadata.labels.slot);
+            }
+        }
+    }
+    conflicts.unavailable.extend(apply(cluster, shape, SERVICES, &specs, &found).await?);
+
+    let is_of_another_run =
+        |name: &String| found.get(name).is_some_and(|(it, _)| it.labels.run != run);
+    let slots = cluster.groups_of(shape).flat_map(|group| slot_names(&group.group, group.count));
+    conflicts.taken =
+        wanted.services.keys().cloned().chain(slots).filter(is_of_another_run).collect();
+    Ok(conflicts)
+}
+
+/// The metadata and the spec of each object, by its name.
+type Found = BTreeMap<String, (Meta, Value)>;
+
+/// Lists the objects of the groups of all runs.
+async fn list(cluster: &Cluster, kind: &str) -> Result<Found, ApiError> {
+    let listed = cluster.api.list::<Value>(kind, &format!("{}={ROLE}", names::ROLE)).await;
+    let mut found = Found::new();
+    for mut object in unless_refused(listed)?.into_iter().flat_map(|(objects, _)| objects) {
+        let metadata = Meta::deserialize(&object["metadata"]).unwrap_or_default();
+        found.insert(metadata.name.clone(), (metadata, object["spec"].take()));
+    }
+    Ok(found)
+}
+
+fn unless_refused<T>(result: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
     match result {
         Err(error @ ApiError::Refused { code: 400 | 403 | 404 | 422, .. }) => {
             tracing::debug!(%error, "cannot update the objects of the groups");
-            Ok(Vec::new())
+            Ok(None)
         }
-        other => other,
+        other => other.map(Some),
     }
 }
 
-/// Returns the names that other runs have.
+/// Returns the names in `specs` that the run could not get.
 async fn apply(
     cluster: &Cluster,
     shape: &ClusterShape,
     kind: &str,
     specs: &Specs,
+    found: &Found,
 ) -> Result<Vec<String>, ApiError> {
-    let api = &cluster.api;
-    let (own, _) = api
-        .list::<Object>(kind, &format!("{},{}={ROLE}", cluster.selector(shape.uuid), names::ROLE))
-        .await?;
-    for Object { metadata, .. } in &own {
-        match specs.get(&metadata.name) {
-            Some(spec) => api.patch(kind, "", metadata, json!({"spec": spec})).await?,
-            None => api.delete(kind, metadata, None).await?,
+    let (api, run) = (&cluster.api, shape.uuid.to_string());
+    let mut unavailable = Vec::new();
+
+    for (name, (metadata, spec)) in found {
+        let is_own = metadata.labels.run == run && metadata.labels.provider == cluster.name;
+        match specs.get(name) {
+            Some(_) if metadata.labels.run != run => unavailable.push(name.clone()),
+            Some(wanted) if is_own && !drift::is_intact(wanted, spec) => {
+                unless_refused(api.patch(kind, "", metadata, drift::patch(wanted.clone())).await)?;
+            }
+            None if is_own => drop(unless_refused(api.delete(kind, metadata, None).await)?),
+            Some(_) | None => {}
         }
     }
+
     let mut labels = cluster.labels(shape.uuid);
     labels[names::ROLE] = ROLE.into();
-    let mut taken = Vec::new();
-    for (name, spec) in
-        specs.iter().filter(|(name, _)| own.iter().all(|object| object.metadata.name != **name))
-    {
-        let found: Object = api
-            .create_or_get(
-                kind,
-                &json!({"metadata": {"name": name, "labels": labels}, "spec": spec}),
-            )
-            .await?;
-        if found.metadata.labels.role == ROLE && found.metadata.labels.run != shape.uuid.to_string()
-        {
-            taken.push(name.clone());
+    let mut missing = Vec::new();
+    for (name, spec) in specs.iter().filter(|(name, _)| !found.contains_key(*name)) {
+        missing.push(json!({"metadata": {"name": name, "labels": labels}, "spec": spec}));
+    }
+
+    for batch in missing.chunks(CREATES_AT_ONCE) {
+        let mut creates = Vec::new();
+        for object in batch {
+            creates.push(async { unless_refused(api.create_or_get::<Object>(kind, object).await) });
+        }
+        for (object, made) in batch.iter().zip(try_join_all(creates).await?) {
+            if made.is_none_or(|made| made.metadata.labels.run != run) {
+                unavailable.extend(object["metadata"]["name"].as_str().map(str::to_owned));
+            }
         }
     }
-    Ok(taken)
+    Ok(unavailable)
 }

@@ -4,11 +4,10 @@ use executor_plugin::ResourceCall;
 use reconciler_model::{
     desired::{HttpRoute, Tls},
     effect::EffectFailure,
-    resource::ResourceAction,
 };
 use serde_json::{Value, json};
 
-use super::owned::Owned;
+use super::owned::{Owned, is_being_removed};
 use crate::{
     api::{client::INGRESSES, error::ApiError},
     context::Cluster,
@@ -26,15 +25,8 @@ fn route_of(call: &ResourceCall) -> Option<&HttpRoute> {
     call.record.spec.as_service()?.http.as_ref()
 }
 
-/// Makes the Ingress of the Service `name` match the call. Returns its entries for the metadata.
-pub(super) async fn ensure(
-    cluster: &Cluster,
-    call: &ResourceCall,
-    name: &str,
-) -> Result<Vec<(String, String)>, EffectFailure> {
-    let Some(http) = route_of(call) else {
-        return remove(cluster, call).await.map(|()| Vec::new());
-    };
+/// The fields of the Ingress of the Service `name`, apart from its class. A null field is unset.
+fn wanted(http: &HttpRoute, name: &str) -> Value {
     let secret = format!("{name}-tls");
     let (tls, ordered) = match http.tls {
         Tls::Off => (Value::Null, Value::Null),
@@ -52,7 +44,26 @@ pub(super) async fn ensure(
         json!({"host": host, "http": {"paths": paths}})
     };
     let rules: Vec<_> = http.domains.iter().map(rule).collect();
-    let mut spec = json!({"rules": rules, "tls": tls});
+
+    // cert-manager orders a certificate for an Ingress with this annotation.
+    let mut annotations = json!({"kubernetes.io/tls-acme": ordered});
+    for (name, value) in &http.native.annotations {
+        annotations[name] = value.as_str().into();
+    }
+    json!({"metadata": {"annotations": annotations}, "spec": {"rules": rules, "tls": tls}})
+}
+
+/// Makes the Ingress of the Service `name` match the call. Returns its entries for the metadata.
+pub(super) async fn ensure(
+    cluster: &Cluster,
+    call: &ResourceCall,
+    name: &str,
+) -> Result<Vec<(String, String)>, EffectFailure> {
+    let Some(http) = route_of(call) else {
+        return remove(cluster, call).await.map(|()| Vec::new());
+    };
+    let mut wanted = wanted(http, name);
+    let mut spec = wanted["spec"].take();
     let mut entries = vec![(ENTRY.to_owned(), "true".to_owned())];
     // The cluster fills in its default class, which must stay.
     if let Some(class) = &http.native.class {
@@ -65,13 +76,9 @@ pub(super) async fn ensure(
     let owned = Owned::new(cluster, INGRESSES, call);
     let ingress = owned.ensure_annotated(name, &json!(own), &spec).await?;
 
-    // cert-manager orders a certificate for an Ingress with this annotation.
-    let mut annotations = json!({"kubernetes.io/tls-acme": ordered});
+    let mut annotations = wanted["metadata"]["annotations"].take();
     for earlier in call.record.handle.get(ANNOTATIONS).unwrap_or_default().split_whitespace() {
         annotations[earlier] = annotations.get(earlier).cloned().unwrap_or_default();
-    }
-    for (name, value) in own {
-        annotations[name] = value.as_str().into();
     }
     let change = json!({"metadata": {"annotations": annotations}, "spec": spec});
     cluster.api.patch(INGRESSES, "", &ingress.metadata, change).await?;
@@ -82,18 +89,18 @@ pub(super) async fn ensure(
     Ok(entries)
 }
 
-/// False if the Service `name` should have an Ingress and has none, so that both are ensured again.
+/// False if the Service `name` lacks its Ingress or that was edited, so that both are ensured again.
 pub(super) async fn is_whole(
     cluster: &Cluster,
     call: &ResourceCall,
     name: &str,
 ) -> Result<bool, ApiError> {
     // A removal deletes the Ingress first, and is not done while the Service exists.
-    let pending = call.record.pending.as_ref();
-    if route_of(call).is_none() || pending.is_some_and(|it| it.action != ResourceAction::Ensure) {
-        return Ok(true);
-    }
-    Owned::new(cluster, INGRESSES, call).exists(name, false).await
+    let Some(http) = route_of(call).filter(|_| !is_being_removed(call)) else { return Ok(true) };
+
+    let mut wanted = wanted(http, name);
+    wanted["spec"]["ingressClassName"] = json!(http.native.class);
+    Owned::new(cluster, INGRESSES, call).is_intact(call, name, &wanted).await
 }
 
 /// True if the service has or had an Ingress.

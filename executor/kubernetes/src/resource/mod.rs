@@ -3,6 +3,8 @@
 pub(crate) mod claims;
 mod copy_pod;
 pub(crate) mod defects;
+mod drift;
+pub(crate) mod endpoints;
 pub(crate) mod groups;
 mod ingress;
 pub(crate) mod network;

@@ -7,9 +7,12 @@ use reconciler_model::{
     desired::NetworkSpec, effect::EffectFailure, observed::ProviderMetadata,
     resource::ResourceInspection,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::owned::{Owned, handle, inspection, object_name};
+use super::{
+    drift,
+    owned::{Owned, handle, inspection, object_name},
+};
 use crate::{
     api::{client::SERVICES, error::invalid},
     context::Cluster,
@@ -22,6 +25,13 @@ fn read(call: &ResourceCall) -> Result<(&NetworkSpec, String), EffectFailure> {
     let spec =
         call.record.spec.as_network().ok_or_else(|| invalid("the resource is not a network"))?;
     Ok((spec, object_name(call, spec.name.as_deref(), spec.external)))
+}
+
+fn wanted(call: &ResourceCall, name: &str) -> Value {
+    let selector = json!({names::RUN: call.run, names::NETWORK: name});
+
+    // Peers must find each other before they are ready.
+    json!({"clusterIP": "None", "selector": selector, "publishNotReadyAddresses": true})
 }
 
 impl ResourceHandler for Networks {
@@ -41,10 +51,9 @@ impl ResourceHandler for Networks {
             if spec.external {
                 owned.require(&name).await?;
             } else {
-                let selector = json!({names::RUN: call.run, names::NETWORK: name});
-                // Peers must find each other before they are ready.
-                let service = json!({"clusterIP": "None", "selector": selector, "publishNotReadyAddresses": true});
-                owned.ensure(&name, &service).await?;
+                let service = owned.ensure(&name, &wanted(call, &name)).await?;
+                let patch = drift::patch(wanted(call, &name));
+                self.0.api.patch(SERVICES, "", &service.metadata, patch).await?;
             }
             Ok(handle(&name, format!("headless Service {}/{name}", self.0.api.target.namespace)))
         })
@@ -53,7 +62,12 @@ impl ResourceHandler for Networks {
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
         Box::pin(async move {
             let Ok((spec, name)) = read(call) else { return ResourceInspection::Absent };
-            inspection(Owned::new(&self.0, SERVICES, call).exists(&name, spec.external).await)
+            let owned = Owned::new(&self.0, SERVICES, call);
+            inspection(if spec.external {
+                owned.exists(&name, true).await
+            } else {
+                owned.is_intact(call, &name, &json!({"spec": wanted(call, &name)})).await
+            })
         })
     }
 

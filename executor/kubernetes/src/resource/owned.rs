@@ -10,10 +10,12 @@ use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::{ResourceId, Uuid},
     observed::ProviderMetadata,
-    resource::{ResourceInspection, ResourceRecord},
+    resource::{ResourceAction, ResourceInspection, ResourceRecord},
 };
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+use super::drift;
 use crate::{
     api::{
         error::{ApiError, ambiguous, definite, invalid},
@@ -42,6 +44,10 @@ pub(super) fn object_name(call: &ResourceCall, given: Option<&str>, is_external:
         || if is_external { name.to_string() } else { names::label(&format!("{run}-{name}")) };
     let legal = |name: &str| if is_external { name.to_owned() } else { names::service(name) };
     given.or(call.record.handle.get("name")).map_or_else(default, legal)
+}
+
+pub(super) fn is_being_removed(call: &ResourceCall) -> bool {
+    call.record.pending.as_ref().is_some_and(|step| step.action != ResourceAction::Ensure)
 }
 
 pub(super) fn inspection(exists: Result<bool, ApiError>) -> ResourceInspection {
@@ -124,6 +130,32 @@ impl<'a> Owned<'a> {
     pub(super) async fn exists(&self, name: &str, is_external: bool) -> Result<bool, ApiError> {
         let found: Option<Object> = self.cluster.api.get(self.kind, name).await?;
         Ok(found.is_some_and(|object| is_external || self.is_ours(&object)))
+    }
+
+    /// True if the object `name` exists and has the fields of `wanted`. While the resource of `call` is
+    /// being removed, it only has to exist.
+    pub(super) async fn is_intact(
+        &self,
+        call: &ResourceCall,
+        name: &str,
+        wanted: &Value,
+    ) -> Result<bool, ApiError> {
+        let Some(found) = self.cluster.api.get::<Value>(self.kind, name).await? else {
+            return Ok(false);
+        };
+        if !self.is_ours(&Object::deserialize(&found).unwrap_or_default()) {
+            return Ok(false);
+        }
+
+        let is_wanted = self
+            .cluster
+            .shape()
+            .is_some_and(|shape| !shape.origin().down && shape.resources().contains_key(self.id));
+        if !is_wanted || is_being_removed(call) || drift::is_intact(wanted, &found) {
+            return Ok(true);
+        }
+        tracing::warn!(kind = self.kind, name, "an object was edited, and is restored");
+        Ok(false)
     }
 
     pub(super) async fn list(&self) -> Result<Vec<Object>, ApiError> {

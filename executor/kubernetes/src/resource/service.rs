@@ -4,6 +4,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use executor_plugin::{BoxFuture, Defect, ResourceCall, ResourceHandler};
 use reconciler_model::{
+    desired::ServiceSpec,
     effect::EffectFailure,
     id::{GroupId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
@@ -13,7 +14,7 @@ use reconciler_model::{
 use serde_json::{Value, json};
 
 use super::{
-    ingress,
+    drift, ingress,
     owned::{Owned, handle, inspection, object_name},
 };
 use crate::{
@@ -38,11 +39,7 @@ impl ResourceHandler for Services {
                 .as_service()
                 .ok_or_else(|| invalid("the resource is not a service"))?;
             let (name, port) = (object_name(call, None, false), spec.listen.port());
-            let group = names::label(spec.group.as_str());
-            let selector =
-                json!({names::RUN: call.run, names::GROUP: group, names::SERVING: "true"});
-            let only =
-                json!({"name": "service", "port": port, "targetPort": names::port(&spec.port)});
+            let (selector, only) = (selector(call, spec), own_port(spec, port));
             // Running Pods were given the address, so a Service that someone deleted gets it back.
             let earlier = call.record.location().and_then(|text| text.parse::<SocketAddr>().ok());
             let wanted = json!({"selector": selector, "ports": [only], "clusterIP": earlier.map(|it| it.ip())});
@@ -52,7 +49,7 @@ impl ResourceHandler for Services {
                 .map(|found| earlier_ports(&found, &only, earlier.is_none()))
                 .unwrap_or_default();
             ports.extend([only, json!({"$patch": "replace"})]);
-            let patch = json!({"spec": {"selector": selector, "ports": ports}});
+            let patch = drift::patch(json!({"selector": selector, "ports": ports}));
             self.0.api.patch(SERVICES, "", &service.metadata, patch).await?;
             let ip = service
                 .spec
@@ -69,12 +66,17 @@ impl ResourceHandler for Services {
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
         let (owned, name) = (Owned::new(&self.0, SERVICES, call), object_name(call, None, false));
         Box::pin(async move {
-            let exists = owned.exists(&name, false).await;
-            let has_service = matches!(exists, Ok(true));
-            inspection(if has_service {
-                ingress::is_whole(&self.0, call, &name).await
-            } else {
-                exists
+            let address = call.record.location().and_then(|text| text.parse::<SocketAddr>().ok());
+            let wanted = match (call.record.spec.as_service(), address) {
+                (Some(spec), Some(address)) => json!({"spec": {
+                    "selector": selector(call, spec), "ports": [own_port(spec, address.port())],
+                }}),
+                _ => Value::Null,
+            };
+
+            inspection(match owned.is_intact(call, &name, &wanted).await {
+                Ok(true) => ingress::is_whole(&self.0, call, &name).await,
+                other => other,
             })
         })
     }
@@ -105,15 +107,31 @@ impl ResourceHandler for Services {
     }
 }
 
+fn selector(call: &ResourceCall, spec: &ServiceSpec) -> Value {
+    let group = names::label(spec.group.as_str());
+    json!({names::RUN: call.run, names::GROUP: group, names::SERVING: "true"})
+}
+
+fn own_port(spec: &ServiceSpec, port: u16) -> Value {
+    json!({"name": "service", "port": port, "targetPort": names::port(&spec.port)})
+}
+
 /// The ports that `service` keeps beside `current`. A journal that `is_new` to it picks another port, while
-/// the Pods that it adopts go on calling the old one.
+/// the Pods that it adopts go on calling the old one. Ports that others have added stay as they are.
 fn earlier_ports(service: &Value, current: &Value, is_new: bool) -> Vec<Value> {
     let mut kept = Vec::new();
     for port in service["spec"]["ports"].as_array().into_iter().flatten() {
-        let number = &port["port"];
-        if *number != current["port"] && (is_new || port["name"] != current["name"]) {
-            kept.push(json!({"name": format!("earlier-{number}"), "port": number, "targetPort": current["targetPort"]}));
+        let (number, is_current) = (&port["port"], port["name"] == current["name"]);
+        let name = format!("earlier-{number}");
+        if *number == current["port"] || (is_current && !is_new) {
+            continue;
         }
+
+        kept.push(if is_current || port["name"] == name {
+            json!({"name": name, "port": number, "targetPort": current["targetPort"]})
+        } else {
+            port.clone()
+        });
     }
     kept
 }

@@ -1,7 +1,10 @@
 //! Marks the Pods that get traffic with the label that Services select.
+//!
+//! The driver sets it on a bare Pod that is ready. A Pod that heals has it from its creation, because its
+//! kubelet decides whether it is ready.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap, HashSet},
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -9,27 +12,34 @@ use std::{
 use executor_util::mutex::locked;
 use futures_util::future::try_join_all;
 use reconciler_model::{
+    effect::NodeRequest,
     id::{GroupId, Uuid},
     observed::LeaseFacts,
     tree::CollectTree as _,
 };
 use serde_json::json;
 
+use super::endpoints;
 use crate::{
     api::{client::PODS, error::ApiError, objects::Pod},
     context::Cluster,
+    lease::identity::pod_name,
     names,
 };
 
 /// The time that the cluster's proxies get to drop a Pod before it is stopped.
-const PROPAGATION: Duration = Duration::from_secs(2);
+pub(crate) const PROPAGATION: Duration = Duration::from_secs(2);
 /// The time after which the cache is trusted to show a change.
 const REMEMBER: Duration = Duration::from_mins(10);
 const PATCHES_AT_ONCE: usize = 32;
 
-/// The latest changes, by the UID of the Pod.
 #[derive(Default)]
-pub(crate) struct Traffic(Mutex<HashMap<String, Mark>>);
+pub(crate) struct Traffic {
+    /// The latest changes, by the UID of the Pod.
+    marks: Mutex<HashMap<String, Mark>>,
+    /// The UIDs of the Pods that were seen among the endpoints of their services.
+    reached: Mutex<HashSet<String>>,
+}
 
 #[derive(Clone, Copy)]
 struct Mark {
@@ -41,7 +51,7 @@ struct Mark {
 }
 
 impl Traffic {
-    /// Labels the Pods of `serving`, and no other Pod of `group`.
+    /// Labels the bare Pods of `serving`, and no other bare Pod of `group`.
     pub(super) async fn route(
         &self,
         cluster: &Cluster,
@@ -51,9 +61,11 @@ impl Traffic {
     ) -> Result<(), ApiError> {
         let cache = cluster.pods(run);
         cache.listed().await?;
-        let serving: BTreeSet<_> = serving.iter().map(|lease| lease.id.as_str()).collect_tree();
+        let serving: BTreeSet<_> = serving.iter().map(pod_name).collect_tree();
         let group = names::label(group.as_str());
-        let pods = cache.matching(|pod| pod.metadata.labels.group == group && !pod.is_deleted());
+        let pods = cache.matching(|pod| {
+            pod.metadata.labels.group == group && !pod.is_deleted() && !pod.heals()
+        });
         let wanted = pods.iter().map(|pod| (pod, serving.contains(pod.metadata.name.as_str())));
         let is_due = |pod: &Pod, serves| {
             self.mark(pod).serves != serves && !self.is_stopping(&pod.metadata.uid)
@@ -69,8 +81,47 @@ impl Traffic {
         Ok(())
     }
 
+    /// Returns the reason why a Pod that heals gets no traffic yet. Call it once the driver's probes pass.
+    pub(crate) async fn admit(
+        &self,
+        cluster: &Cluster,
+        request: &NodeRequest,
+        pod: &Pod,
+    ) -> Result<Option<String>, ApiError> {
+        if pod.metadata.labels.serving != "true" {
+            self.label(cluster, pod, true).await?;
+        }
+
+        let (uid, unready) = (&pod.metadata.uid, pod.unready());
+        if unready.is_some() || locked(&self.reached).contains(uid) {
+            return Ok(unready);
+        }
+
+        let Some(shape) = cluster.shape() else { return Ok(None) };
+        for (name, _) in shape.services().filter(|(_, it)| it.group == request.slot.group) {
+            let ready = endpoints::ready(cluster, request.run, name).await?;
+            if ready.is_some_and(|ready| !ready.contains(uid)) {
+                return Ok(Some(format!("its Pod is not among the endpoints of `{name}`")));
+            }
+        }
+
+        let mut reached = locked(&self.reached);
+        if reached.len() == reached.capacity() {
+            let live = cluster.cache.matching(|pod| reached.contains(&pod.metadata.uid));
+            *reached = live.iter().map(|pod| pod.metadata.uid.clone()).collect();
+        }
+        reached.insert(uid.clone());
+        Ok(None)
+    }
+
     /// Takes a Pod that is about to be stopped out of its Services, and waits until that applies.
     pub(crate) async fn withdraw(&self, cluster: &Cluster, pod: &Pod) -> Result<(), ApiError> {
+        // Its `preStop` does that.
+        if pod.heals() {
+            self.remember(pod, Mark { stopped: Some(Instant::now()), ..self.mark(pod) });
+            return Ok(());
+        }
+
         if self.mark(pod).serves {
             self.label(cluster, pod, false).await?;
         }
@@ -84,17 +135,17 @@ impl Traffic {
 
     /// True if this driver is stopping the Pod.
     pub(crate) fn is_stopping(&self, uid: &str) -> bool {
-        locked(&self.0).get(uid).is_some_and(|mark| mark.stopped.is_some())
+        locked(&self.marks).get(uid).is_some_and(|mark| mark.stopped.is_some())
     }
 
     fn mark(&self, pod: &Pod) -> Mark {
         let shown =
             Mark { serves: pod.metadata.labels.serving == "true", written: None, stopped: None };
-        locked(&self.0).get(&pod.metadata.uid).copied().unwrap_or(shown)
+        locked(&self.marks).get(&pod.metadata.uid).copied().unwrap_or(shown)
     }
 
     fn remember(&self, pod: &Pod, mark: Mark) {
-        let mut marks = locked(&self.0);
+        let mut marks = locked(&self.marks);
         if marks.len() == marks.capacity() {
             marks.retain(|_, it| {
                 it.written.max(it.stopped).is_some_and(|at| at.elapsed() < REMEMBER)
@@ -103,7 +154,12 @@ impl Traffic {
         marks.insert(pod.metadata.uid.clone(), mark);
     }
 
-    async fn label(&self, cluster: &Cluster, pod: &Pod, serves: bool) -> Result<(), ApiError> {
+    pub(crate) async fn label(
+        &self,
+        cluster: &Cluster,
+        pod: &Pod,
+        serves: bool,
+    ) -> Result<(), ApiError> {
         let patch = json!({"metadata": {"labels": {names::SERVING: serves.to_string()}}});
         match cluster.api.patch(PODS, "", &pod.metadata, patch).await {
             Ok(()) | Err(ApiError::NotFound(_)) => {}

@@ -62,7 +62,7 @@ pub(super) fn users(cluster: &Cluster, claim: &str) -> io::Result<Vec<User>> {
         let mut mounts =
             all(&pod["spec"]["containers"]).into_iter().flat_map(|it| all(&it["volumeMounts"]));
         let writes = mounts.any(|it| it["name"] == volume["name"] && it["readOnly"] != true);
-        let Pod { metadata, spec, status } = Pod::deserialize(pod).ok()?;
+        let Pod { metadata, spec, status, .. } = Pod::deserialize(pod).ok()?;
         let may_run = !matches!(status.phase.as_str(), "Succeeded" | "Failed");
         Some(User { metadata, writes, may_run, node: spec.node_name })
     };

@@ -55,8 +55,13 @@ impl Record {
     }
 
     /// The Pod that has the hook's container, or `None` if that was never created or is gone.
-    async fn pod(&self, cluster: &Cluster, lease: &Meta) -> Result<Option<Pod>, ApiError> {
-        let name = if self.is_beside { lease.name.clone() } else { names::helper(&lease.name) };
+    async fn pod(
+        &self,
+        cluster: &Cluster,
+        lease: &Meta,
+        node: &str,
+    ) -> Result<Option<Pod>, ApiError> {
+        let name = if self.is_beside { node.to_owned() } else { names::helper(&lease.name) };
         let pod: Option<Pod> = cluster.api.get(PODS, &name).await?;
         Ok(pod.filter(|pod| {
             pod.metadata.annotations.hook == self.number.to_string()
@@ -78,7 +83,10 @@ pub(crate) async fn run(
         match &last.end {
             Some(end) if end.status == ExitStatus::Code(0) => return Ok(()),
             Some(_failed) => {}
-            None => resumed = last.pod(cluster, &lease.object).await?.map(|pod| (last, pod)),
+            None => {
+                let pod = last.pod(cluster, &lease.object, &lease.identity.pod()).await?;
+                resumed = pod.map(|pod| (last, pod));
+            }
         }
     }
     let (mut record, pod) = match resumed {
@@ -111,7 +119,7 @@ async fn begin(
 ) -> Result<(Record, Pod), EffectFailure> {
     let request = cluster.images.pin(&hook.request).await?;
     let manifest = Manifest::new(cluster, lease, &request)?;
-    let node: Option<Pod> = cluster.api.get(PODS, &lease.object.name).await?;
+    let node: Option<Pod> = cluster.api.get(PODS, &lease.identity.pod()).await?;
     let node = node.filter(|pod| pod.run(names::NODE) == Run::Running && !pod.is_deleted());
     let left = ctx.deadline.saturating_duration_since(std::time::Instant::now()).as_secs();
     let deadline = jiff::Timestamp::now().as_second().saturating_add_unsigned(left);
@@ -131,12 +139,18 @@ async fn begin(
     Ok((record, helper::create(cluster, ctx, &pod).await?))
 }
 
-/// The state of the hook that was started last.
-pub(crate) async fn last(cluster: &Cluster, lease: &Meta) -> Result<HookSight, ApiError> {
+/// The state of the hook that was started last. `node` is the name of the lease's Pod.
+pub(crate) async fn last(
+    cluster: &Cluster,
+    lease: &Meta,
+    node: &str,
+) -> Result<HookSight, ApiError> {
     let Some(record) = Record::read(lease) else { return Ok(HookSight::Nothing) };
     let mut end = record.end.clone();
     if end.is_none() {
-        let Some(pod) = record.pod(cluster, lease).await? else { return Ok(HookSight::Nothing) };
+        let Some(pod) = record.pod(cluster, lease, node).await? else {
+            return Ok(HookSight::Nothing);
+        };
         let is_late = jiff::Timestamp::now().as_second() > record.deadline;
         end = End::of(cluster, &pod, &record.container()).await;
         end = end.or_else(|| is_late.then(|| End::timed_out(Redacted::new("it timed out"))));

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{EffectContext, ResourceDirectory};
+use executor_plugin::EffectContext;
 use reconciler_model::{
     desired::GroupKind,
     effect::{EffectFailure, NodeRequest},
@@ -30,7 +30,7 @@ use crate::{
 pub(crate) const KEY: &str = "all-ranks-are-placed";
 const CLOSED: &str = "closed";
 
-/// The time for which one effect waits. The next one finds the same Pod.
+/// The time for which a start waits for a new Pod. Later tries end at once, so that `status` has the reason.
 const WAIT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(200);
 
@@ -50,7 +50,7 @@ pub(super) async fn wait_for_place(
     pod: &Pod,
 ) -> Result<(), EffectFailure> {
     // tidy: reads the messages of Kubernetes
-    let Some(shape) = cluster.resources.get().and_then(ResourceDirectory::live_shape) else {
+    let Some(shape) = cluster.shape() else {
         return Ok(());
     };
     let Some(group) = shape.group(&request.slot.group) else { return Ok(()) };
@@ -65,7 +65,7 @@ pub(super) async fn wait_for_place(
         last = now.and_then(Pod::unschedulable);
         now.is_none_or(|now| !now.spec.node_name.is_empty()).then_some(())
     };
-    if cluster.wait(request.run, &pod.metadata, Instant::now() + WAIT, is_placed).await.is_some() {
+    if cluster.wait(request.run, &pod.metadata, patience(pod), is_placed).await.is_some() {
         return Ok(());
     }
     match last {
@@ -87,12 +87,12 @@ pub(super) async fn open_gate(
     if pod.metadata.annotations.gate != CLOSED {
         return Ok(());
     }
-    let shape = cluster.resources.get().and_then(ResourceDirectory::live_shape);
+    let shape = cluster.shape();
     let size = shape.and_then(|shape| Some(shape.group(&ctx.slot.group)?.count_on())).unwrap_or(1)
         as usize;
-    let begun = Instant::now();
+    let until = patience(pod);
     while placed_ranks(cluster, ctx, pod) < size {
-        if begun.elapsed() > WAIT {
+        if Instant::now() > until {
             let placed = placed_ranks(cluster, ctx, pod);
             // Two jobs that each have half of their places would wait for ever.
             if age(pod) > Some(cluster.options.schedule_timeout) {
@@ -122,6 +122,10 @@ fn placed_ranks(cluster: &Cluster, ctx: &EffectContext, own: &Pod) -> usize {
             && pod.status.phase != "Failed"
     });
     pods.iter().map(|pod| &pod.metadata.labels.slot).collect::<BTreeSet<_>>().len()
+}
+
+fn patience(pod: &Pod) -> Instant {
+    Instant::now() + WAIT.saturating_sub(age(pod).unwrap_or_default()).max(POLL)
 }
 
 fn age(pod: &Pod) -> Option<Duration> {

@@ -2,9 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use executor_plugin::{
-    EffectContext, ResourceDirectory, SessionObservation, SessionSink, StartRequest,
-};
+use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
 use reconciler_model::{
     desired::GroupKind,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
@@ -12,7 +10,7 @@ use reconciler_model::{
     redact::Redacted,
 };
 
-use super::{helper, room};
+use super::{helper, room, watch};
 use crate::{
     access::exec,
     api::{client::PODS, error::definite, objects::Pod},
@@ -20,13 +18,9 @@ use crate::{
     context::Cluster,
     lease::{identity::Identity, lifecycle::Lease},
     names,
-    pod::{
-        create::create,
-        manifest::Manifest,
-        remove::{remove, remove_named},
-        state::Run,
-    },
+    pod::{create::hide_other_runs, manifest::Manifest, remove::remove_named, state::Run},
     resource::{claims, volume},
+    set::{form::Form, lifecycle as set},
 };
 
 /// Starts the workload of a lease. It may be repeated, and then continues where the session was.
@@ -40,10 +34,16 @@ pub(crate) async fn start(
     let id = start.session.to_string();
     let mut session = Session { cluster, ctx, start, lease: &lease, id, sink, reports: 0 };
 
+    let form = Form::of(cluster, &lease.identity, &start.request).await?;
     let pod = match session.adopt_pod().await? {
         Some(pod) => pod,
-        None => session.create_pod().await?,
+        None => session.create_pod(form.as_ref()).await?,
     };
+
+    // A load balancer has seen that its Service selects the Pod, and the driver's probe comes next.
+    if form.is_some_and(|form| form.is_screened()) && pod.run(names::NODE) == Run::Waiting {
+        cluster.traffic.label(cluster, &pod, false).await?;
+    }
 
     session.report(SessionStage::SwactorStarting, None);
     Box::pin(room::wait_for_place(cluster, &start.request, &pod)).await?;
@@ -52,6 +52,13 @@ pub(crate) async fn start(
 
     mark_claims_used(cluster, &start.request).await?;
     Box::pin(await_early_exit(cluster, &start.request, &pod)).await;
+
+    // A job that has already ended gets no watch.
+    let now =
+        cluster.pods(ctx.run).slot(&pod.metadata.labels.slot).borrow().find(&pod.metadata.uid);
+    if let Some(now) = now {
+        watch::end_sidecars(cluster, &now).await;
+    }
     Ok(pod.handle())
 }
 
@@ -86,7 +93,9 @@ impl Session<'_> {
             return Err(definite(FailureClass::NotFound, "the node's ConfigMap is being deleted"));
         }
 
-        let Some(pod) = cluster.api.get::<Pod>(PODS, &lease.object.name).await? else {
+        let name = lease.identity.pod();
+        let Some(pod) = cluster.api.get::<Pod>(PODS, &name).await? else {
+            set::retire(cluster, ctx, &name).await?;
             return Ok(None);
         };
         Identity::owned(ctx, &pod.metadata)?;
@@ -97,12 +106,12 @@ impl Session<'_> {
         }
 
         // A Pod cannot be started twice, and the new one needs its name.
-        remove(cluster, ctx, &pod, Duration::ZERO).await?;
+        remove_named(cluster, ctx, &name, Duration::ZERO).await?;
         Ok(None)
     }
 
     /// Creates the node's Pod, once all verify commands have passed.
-    async fn create_pod(&mut self) -> Result<Pod, EffectFailure> {
+    async fn create_pod(&mut self, form: Option<&Form>) -> Result<Pod, EffectFailure> {
         let Self { cluster, ctx, lease, start, .. } = *self;
         let request = cluster.images.pin(&start.request).await?;
         let manifest = Manifest::new(cluster, lease, &request)?;
@@ -114,7 +123,13 @@ impl Session<'_> {
         if request.spec.is_together() {
             room::add_gate(&mut pod, lease, &self.id);
         }
-        let pod = create(cluster, pod).await?;
+        hide_other_runs(cluster, &mut pod).await?;
+        if let Some(form) = form {
+            form.apply(&mut pod, &manifest.values)?;
+            set::store(cluster, &lease.object, &form.set_spec(&pod)).await?;
+        }
+
+        let pod = Box::pin(claims::create_pod(cluster, &pod)).await?;
         Identity::owned(ctx, &pod.metadata)?;
         Ok(pod)
     }
@@ -227,13 +242,13 @@ async fn await_early_exit(cluster: &Cluster, request: &NodeRequest, pod: &Pod) {
 
 fn has_ended(pod: Option<&Pod>) -> Option<()> {
     match pod {
-        Some(pod) if pod.run(names::NODE) == Run::Running => None,
+        Some(pod) if pod.outcome() == Run::Running => None,
         Some(_) | None => Some(()),
     }
 }
 
 fn is_service_without_probes(cluster: &Cluster, request: &NodeRequest) -> bool {
-    let Some(shape) = cluster.resources.get().and_then(ResourceDirectory::live_shape) else {
+    let Some(shape) = cluster.shape() else {
         return false;
     };
     let Some(group) = shape.group(&request.slot.group) else { return false };

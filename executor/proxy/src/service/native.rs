@@ -24,6 +24,8 @@ use crate::protocol::Command;
 const PROVIDER: &str = "native";
 const PREFIX: &str = "native.";
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// A cluster can give a node another address, which changes no record.
+const REFRESH: Duration = Duration::from_secs(2);
 
 fn recorded(record: &ResourceRecord) -> Option<ProviderName> {
     record.handle.get(PROVIDER)?.parse().ok()
@@ -208,8 +210,12 @@ impl Services {
                 seen = is_done.then_some(view);
                 if !is_done {
                     tokio::time::sleep(RETRY_PAUSE).await;
-                } else if views.changed().await.is_err() {
-                    return;
+                    continue;
+                }
+                match tokio::time::timeout(REFRESH, views.changed()).await {
+                    Ok(Ok(())) => {}
+                    Ok(Err(_closed)) => return,
+                    Err(_quiet) => seen = None,
                 }
             }
         });

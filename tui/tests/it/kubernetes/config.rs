@@ -17,6 +17,12 @@ fn settings_that_a_pod_cannot_have_are_explained() {
         (group("kubernetes.selector = {}"), "use one of node_selector"),
         (group("kubernetes.tolerations = [{ efect = \"NoSchedule\" }]"), "unknown field `efect`"),
         (group("kubernetes.spec.restartPolicy = \"Always\""), "remove `restartPolicy`"),
+        (group("kubernetes.spec.containers = [{ name = 'web' }]"), "container, \"node\""),
+        ("driver_spec.containers = [{ name = 'node', image = 'a' }]".to_owned(), "remove `image`"),
+        (
+            group("boot.ports = ['a']\n[service.web]\ndomains = ['a.test']\nbuffer = true"),
+            "`buffer`",
+        ),
         (group("boot.user = \"nobody\""), "UID:GID"),
         (group("boot.mounts = [\"./site:/site\"]"), "a mount from this machine"),
         (group("join.mode = \"agent\"\nboot.command = \"app\""), "agent_path"),
@@ -25,6 +31,32 @@ fn settings_that_a_pod_cannot_have_are_explained() {
         let done = world(&rest).run(&["validate", "FILE"]);
         assert!(done.code != 0 && done.err.contains(expected), "{rest}: {done:?}");
     }
+}
+
+#[test]
+fn validate_names_the_groups_that_stay_on_bare_pods() {
+    let warnings = |keys: &str| {
+        world(&format!("[group.web]\n{POD}\nboot.ports = ['http']\n{keys}\n"))
+            .expect(0, &["validate", "FILE"])
+            .err
+    };
+    for (keys, reason) in [
+        ("policy.restart.when = 'failure'", "always restarts"),
+        ("policy.restart.attempts = 5", "always restarts"),
+        ("policy.hooks.pre_start.command = 'true'", "runs no hooks"),
+        ("boot.hostname = 'mail'", "sets the host name"),
+        ("policy.probes.readiness = { http = '/', statuses = 401 }", "readiness probe"),
+    ] {
+        let text = warnings(keys);
+        assert!(
+            text.contains("`web` stays on bare Pods") && text.contains(reason),
+            "{keys}: {text}"
+        );
+    }
+
+    let of_init = "policy.probes.startup = { http = '/', statuses = '200-499' }\n\
+                   policy.probes.readiness.tcp = 'http'";
+    assert!(!warnings(of_init).contains("bare Pods"));
 }
 
 /// A run whose kubeconfig names `server`.

@@ -30,6 +30,19 @@ fn the_driver_moves_into_a_restricted_namespace_and_heals_without_a_client() {
         world.expect(0, &["up", "--yes"]);
         assert_eq!(uid(), first);
 
+        // The driver's Pod takes `driver_spec`, stays on its architecture, and lets a drain pass.
+        write(
+            &world,
+            &format!(
+                "driver_spec.nodeSelector.'kubernetes.io/os' = 'linux'\n{file}[driver]\nhost = 'k8s'"
+            ),
+        );
+        world.expect(0, &["up", "--yes"]);
+        let selector = cluster.kubectl("get pod levelhead-it-0 -o jsonpath={.spec.nodeSelector}");
+        assert!(selector.contains("kubernetes.io/os") && selector.contains("/arch"), "{selector}");
+        cluster.kubectl("drain n1 --dry-run=server --pod-selector=levelhead/driver=levelhead-it");
+        assert_eq!(uid(), first);
+
         cluster.kubectl("delete pods --all --wait=false");
         until_true("the Pod is back", || {
             uid() != first && cluster.pod("web-0")["status"]["phase"] == "Running"
@@ -39,7 +52,7 @@ fn the_driver_moves_into_a_restricted_namespace_and_heals_without_a_client() {
             world.expect(7, &["exec", "web", "--", "sh", "-c", "echo $API_TOKEN; exit 7"]).out,
             "first-7f3a\n"
         );
-        assert!(world.expect(0, &["down", "--yes"]).err.contains("pvc levelhead-it"));
+        assert!(world.expect(0, &["down", "--yes"]).err.contains("configmap,pvc levelhead-it"));
         assert_eq!(cluster.kubectl("get statefulsets -o name"), "");
     });
 }

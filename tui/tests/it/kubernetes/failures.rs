@@ -26,6 +26,7 @@ shape.memory = "32M"
 boot.command = ["sh", "-c", "echo growing; exec tail /dev/zero"]
 [group.evicted]
 {POD}
+policy.restart.when = "failure"
 boot.command = ["sh", "-c", "echo attempt $LEVELHEAD_ORDINAL; exec sleep 999"]
 shape.gpus = 1
 kubernetes.tolerations = [{{ key = "gpu", operator = "Exists" }}]

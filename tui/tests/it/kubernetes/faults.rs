@@ -46,8 +46,8 @@ fn a_restarted_api_server_costs_no_pod() {
         signal("kube-apiserver", "KILL");
         write(&world, &format!("list_interval = \"1h\"\n{}", servers(3, "blue")));
         until_shown(&world, &["status"], "3 of 3");
-        // Only the watch can report this before the next listing, and the probe needs a pod.
-        cluster.kubectl("delete pod -l levelhead/slot=web-1");
+        // Only the watch can report this before the next listing.
+        cluster.kubectl("delete statefulset -l levelhead/slot=web-1");
         until_shown(&world, &["events"], "the pod was deleted");
         world.expect(0, &["up", "--yes"]);
         assert_eq!((uid(cluster, "web-0"), cluster.objects("pods").len()), (kept, 3));

@@ -1,0 +1,33 @@
+//! Reads the Pods to which the cluster sends the traffic of a service.
+
+use std::collections::BTreeSet;
+
+use reconciler_model::id::{ResourceId, ResourceName, Uuid};
+use serde_json::Value;
+
+use super::owned::Owned;
+use crate::{
+    api::{client::SLICES, error::ApiError},
+    context::Cluster,
+};
+
+/// The UIDs of the ready Pods behind `service`. `None` if it is not here, or the Role cannot tell.
+pub(crate) async fn ready(
+    cluster: &Cluster,
+    run: Uuid,
+    service: &ResourceName,
+) -> Result<Option<BTreeSet<String>>, ApiError> {
+    // A slice has the labels of its Service.
+    let id = &ResourceId::service(service.clone());
+    let slices = match (Owned { cluster, kind: SLICES, run, id }).list_as::<Value>().await {
+        Ok(slices) if slices.is_empty() => return Ok(None),
+        Err(error) if error.has_code(403) => return Ok(None),
+        listed => listed?,
+    };
+
+    let endpoints = slices.iter().filter_map(|slice| slice["endpoints"].as_array()).flatten();
+    let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true);
+    let mut uids = BTreeSet::new();
+    uids.extend(ready.filter_map(|it| it["targetRef"]["uid"].as_str()).map(str::to_owned));
+    Ok(Some(uids))
+}

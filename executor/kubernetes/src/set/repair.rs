@@ -1,0 +1,80 @@
+//! Finds out whether the run can have sets, and undoes edits of them.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use reconciler_model::id::Uuid;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use super::{form::Support, lifecycle};
+use crate::{
+    api::{
+        client::STATEFUL_SETS,
+        error::ApiError,
+        objects::{Pod, Set},
+    },
+    context::Cluster,
+    lease::identity::Identity,
+    platform::rights,
+};
+
+/// The time after which a missing right is asked for again.
+const REFUSAL_LASTS: Duration = Duration::from_secs(3);
+
+#[derive(Default)]
+pub(crate) struct Sets {
+    support: Mutex<Option<(Instant, Support)>>,
+    /// The generation at which each edited set was last repaired, by its UID.
+    repaired: Mutex<BTreeMap<String, u64>>,
+}
+
+impl Sets {
+    pub(crate) async fn support(&self, cluster: &Cluster) -> Result<Support, ApiError> {
+        let mut known = self.support.lock().await;
+        if let Some((at, support)) = *known
+            && (support.has_sets || at.elapsed() < REFUSAL_LASTS)
+        {
+            return Ok(support);
+        }
+
+        // An earlier server would refuse the field, and 1.34 drops it unless its feature is on.
+        let version: Value = cluster.api.read("/version").await?;
+        let minor = version["minor"].as_str().unwrap_or_default().trim_end_matches('+');
+        let support = Support {
+            has_sets: rights::SETS.lacking(&cluster.api).await?.is_empty(),
+            has_hostname_override: minor.parse().is_ok_and(|minor: u32| minor >= 34),
+        };
+        *known = Some((Instant::now(), support));
+        Ok(support)
+    }
+
+    /// Writes our fields of each set that was edited again. It keeps those that others have added.
+    pub(crate) async fn repair(&self, cluster: &Cluster, run: Uuid) -> Result<(), ApiError> {
+        if !cluster.pods(run).any(Pod::heals) {
+            return Ok(());
+        }
+
+        let (sets, _) = cluster.api.list::<Set>(STATEFUL_SETS, &cluster.selector(run)).await?;
+        let mut repaired = self.repaired.lock().await;
+        repaired.retain(|uid, _| sets.iter().any(|set| set.metadata.uid == *uid));
+
+        // A set without replicas is being stopped. If somebody else did that, its node is replaced.
+        for Set { metadata, .. } in sets.iter().filter(|set| set.is_active()) {
+            if metadata.generation == repaired.get(&metadata.uid).copied().unwrap_or(1) {
+                continue;
+            }
+            let Some(identity) = Identity::of(metadata) else { continue };
+            let Some(spec) = lifecycle::stored(cluster, &identity.name()).await? else { continue };
+
+            tracing::warn!(name = metadata.name, "restoring a StatefulSet that was edited");
+            let unchanged = json!({"resourceVersion": metadata.resource_version});
+            let patch = json!({"metadata": unchanged, "spec": spec});
+            let set: Set = cluster.api.patched(STATEFUL_SETS, "", metadata, patch).await?;
+            repaired.insert(set.metadata.uid, set.metadata.generation);
+        }
+        Ok(())
+    }
+}
