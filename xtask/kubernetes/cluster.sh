@@ -7,10 +7,11 @@
 #   cluster.sh account DIR NAME    creates a namespace with the shipped role, and DIR/run/NAME.kubeconfig
 #   cluster.sh run DIR COMMAND...  runs a command on the cluster's network, as its administrator
 #   cluster.sh signal DIR PROGRAM SIGNAL
+#   cluster.sh add-node DIR        adds a second node, n2; `remove-node` ends it and its Pods
 #   cluster.sh down DIR
 #
 # Hold a shared flock on DIR/users while you use the cluster: it stops 5 s after its last user.
-# Its one image is localhost/bb:1, which has busybox.
+# Its one image is localhost/bb:1, which has busybox. Both nodes see /var/lib/disks, for volumes that move with a Pod.
 set -euo pipefail
 self=$(realpath "$0")
 tools=${LEVELHEAD_KUBERNETES_TOOLS:-/var/tmp/levelhead-kubernetes}
@@ -79,9 +80,15 @@ prepare() {
     echo "$token,admin,1,system:masters" >tokens.csv
     credentials "$token" default >kubeconfig
     image
+}
+
+# configure_node ADDRESS POD_SUBNET: writes a node's files to the current directory.
+configure_node() {
     mkdir cni
-    echo '{"cniVersion": "1.0.0", "name": "test", "plugins": [{"type": "bridge", "bridge": "cni0",
-        "isDefaultGateway": true, "ipam": {"type": "host-local", "subnet": "10.79.0.0/24"}}]}' >cni/10.conflist
+    cat >cni/10.conflist <<END
+{"cniVersion": "1.0.0", "name": "test", "plugins": [{"type": "bridge", "bridge": "cni0",
+ "isDefaultGateway": true, "ipam": {"type": "host-local", "subnet": "$2"}}]}
+END
     cat >containerd.toml <<END
 version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt"]
@@ -90,13 +97,13 @@ sandbox_image = "localhost/pause:1"
 restrict_oom_score_adj = true
 [plugins."io.containerd.grpc.v1.cri".cni]
 bin_dir = "$tools/x/usr/lib/cni"
-conf_dir = "$dir/run/cni"
+conf_dir = "$PWD/cni"
 END
     # The kubelet asks for no authentication, which is safe only in a closed network namespace.
     cat >kubelet.yaml <<END
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-address: 10.78.0.1
+address: $1
 containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
 cgroupDriver: cgroupfs
 cgroupsPerQOS: false
@@ -127,11 +134,6 @@ isolate() {
         mount --bind "$file" "/proc/sys/${setting%=*}"
     done
     ip link set lo up
-    ip link add n0 type veth peer name n1
-    ip addr add 10.78.0.1/24 dev n0
-    ip link set n0 up
-    ip link set n1 up
-    ip route add 10.96.0.0/24 dev n0
 }
 
 # Runs a program in the background, and again whenever it exits.
@@ -143,10 +145,26 @@ keep() {
     done &
 }
 
+# start_node NAME ADDRESS
+start_node() {
+    keep kubelet --config=kubelet.yaml --kubeconfig="$KUBECONFIG" --hostname-override="$1" --node-ip="$2"
+    # With these conntrack options, it leaves the machine's settings alone.
+    keep kube-proxy --kubeconfig="$KUBECONFIG" --hostname-override="$1" --masquerade-all --oom-score-adj=0 \
+        --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0
+    await kubectl wait --for=create "node/$1" serviceaccount/default
+    await kubectl wait --for=condition=Ready "node/$1"
+}
+
 serve() {
     isolate
+    ip link add n0 type veth peer name n1
+    ip addr add 10.78.0.1/24 dev n0
+    ip link set n0 up
+    ip link set n1 up
+    ip route add 10.96.0.0/24 dev n0
     cd "$dir/run"
     prepare
+    configure_node 10.78.0.1 10.79.0.0/24
     keep etcd --data-dir /var/lib/etcd --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379
     keep kube-apiserver --etcd-servers=http://127.0.0.1:2379 --bind-address=10.78.0.1 --advertise-address=10.78.0.1 \
         --secure-port=6443 --cert-dir=certs --token-auth-file=tokens.csv --authorization-mode=RBAC \
@@ -158,12 +176,7 @@ serve() {
     keep kube-controller-manager --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 \
         --service-account-private-key-file=sa.key --root-ca-file=certs/apiserver.crt --flex-volume-plugin-dir=/var/lib/flex
     keep kube-scheduler --kubeconfig=kubeconfig --leader-elect=false --secure-port=0
-    keep kubelet --config=kubelet.yaml --kubeconfig=kubeconfig --hostname-override=n1 --node-ip=10.78.0.1
-    # With these conntrack options, it leaves the machine's settings alone.
-    keep kube-proxy --kubeconfig=kubeconfig --hostname-override=n1 --masquerade-all --oom-score-adj=0 \
-        --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0
-    await kubectl wait --for=create node/n1 serviceaccount/default
-    await kubectl wait --for=condition=Ready node/n1
+    start_node n1 10.78.0.1
     touch ready
     local idle=0
     while :; do
@@ -205,13 +218,81 @@ down() {
 
 run() { nsenter -t "$(cat "$dir/pid")" -n "$@"; }
 
+# Runs a command in the network, mount and process namespaces of the cluster.
+enter() {
+    local pid
+    pid=$(cat "$dir/pid")
+    nsenter -t "$pid" -n -m --pid="/proc/$pid/ns/pid_for_children" "$@"
+}
+
+# Runs a command on the network of the first node, which the second has as its file descriptor 6.
+on_first_node() { nsenter --net=/proc/self/fd/6 "$@"; }
+
+# The first process of the second node, whose namespaces are inside the cluster's.
+serve_node() {
+    # The working directory keeps the first node's disks within reach after `isolate` has covered them.
+    cd /var/lib/disks
+    isolate
+    mkdir /var/lib/disks
+    mount --no-canonicalize --bind . /var/lib/disks
+
+    ip link add eth0 type veth peer name n2 netns /proc/self/fd/6
+    ip addr add 10.78.1.2/24 dev eth0
+    ip link set eth0 up
+    on_first_node ip addr add 10.78.1.1/24 dev n2
+    on_first_node ip link set n2 up
+    on_first_node ip route add 10.79.1.0/24 via 10.78.1.2
+    ip route add default via 10.78.1.1
+
+    cd "$dir/run/n2"
+    configure_node 10.78.1.2 10.79.1.0/24
+    keep containerd -c containerd.toml
+    await ctr -n k8s.io images import ../bb.tar
+    start_node n2 10.78.1.2
+    touch ready
+    wait
+}
+
+# Runs in the cluster's namespaces, so that the second node ends with the cluster. That node holds a lock on n2/alive.
+spawn_node() {
+    local node=$dir/run/n2
+    mkdir -p "$node" /var/lib/disks
+    exec 6</proc/self/ns/net 7>"$node/alive"
+    flock 7
+    setsid unshare --net --mount --uts --pid --fork --kill-child --mount-proc \
+        "$self" serve-node "$dir" >"$node/log" 2>&1 </dev/null &
+    echo $! >"$node/pid"
+}
+
+has_node() { [ -e "$dir/run/n2/alive" ] && ! flock -n "$dir/run/n2/alive" true; }
+
+add_node() {
+    remove_node
+    enter "$self" spawn-node "$dir"
+    until [ -e "$dir/run/n2/ready" ]; do
+        has_node || { cat "$dir/run/n2/log" >&2; exit 1; }
+        sleep 0.2
+    done
+}
+
+remove_node() {
+    [ -d "$dir/run/n2" ] || return 0
+    # The kernel would remove the link too, but only some time after the node's last process.
+    run ip link delete n2 2>/dev/null || true
+    if has_node; then enter bash -c "kill -KILL $(cat "$dir/run/n2/pid")"; fi
+    flock "$dir/run/n2/alive" true
+    run kubectl delete node n2 --ignore-not-found >/dev/null
+    run kubectl delete pods --all-namespaces --field-selector spec.nodeName=n2 --force &>/dev/null
+    rm -r "$dir/run/n2"
+}
+
 account() {
     run kubectl create namespace "$1" >/dev/null
     run kubectl apply -n "$1" -f "$(dirname "$self")/../../examples/kubernetes/rbac.yaml" >/dev/null
     credentials "$(run kubectl create token -n "$1" --duration 24h levelhead)" "$1" >"$dir/run/$1.kubeconfig"
 }
 
-verb=${1:?expected install, up, account, run, signal or down}
+verb=${1:?expected install, up, account, run, signal, add-node, remove-node or down}
 case $verb in
 install | installed)
     "$verb"
@@ -228,6 +309,10 @@ down) down ;;
 serve) serve ;;
 run) run "$@" ;;
 account) account "$1" ;;
+add-node) add_node ;;
+remove-node) remove_node ;;
+spawn-node) spawn_node ;;
+serve-node) serve_node ;;
 signal) nsenter --pid="/proc/$(cat "$dir/pid")/ns/pid_for_children" bash -c "kill -$2 $(cat "$dir/run/$1.pid")" ;;
 *) echo "unknown command: $verb" >&2 && exit 2 ;;
 esac
