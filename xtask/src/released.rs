@@ -8,7 +8,10 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::shell::{Cmd, Shell};
+use crate::{
+    cross::{self, STATIC_FLAGS},
+    shell::{Cmd, Shell},
+};
 
 struct Release {
     version: &'static str,
@@ -46,6 +49,8 @@ const RELEASES: [Release; 5] = [
         driven: &["changes", "deploys", "routes"],
     },
 ];
+/// The release whose live run on Kubernetes is upgraded too. The driver's Pod needs static binaries.
+const ON_KUBERNETES: &str = "b57291b0";
 const RUNNER: &str = "python3 -B tui/tests/it/released/transcript/run.py";
 
 /// Fails if the public Rust API has changed in a way that breaks callers of a release.
@@ -63,7 +68,7 @@ pub(crate) struct UpgradeArgs {
     /// The folder that keeps each released binary as COMMIT/levelhead; missing ones are built
     #[arg(long, value_name = "DIR", default_value = "target/released")]
     released: PathBuf,
-    /// Check this binary instead of a new build
+    /// Check this static binary instead of a new build
     #[arg(long, value_name = "PATH")]
     binary: Option<PathBuf>,
 }
@@ -71,7 +76,12 @@ pub(crate) struct UpgradeArgs {
 /// Starts real servers with each released binary, and checks that the current one adopts them. Then
 /// it repeats the release's scenarios with a client of one version and a driver of the other.
 pub(crate) fn upgrade(shell: &Shell, args: &UpgradeArgs) -> Result<()> {
-    let new = shell.levelhead(args.binary.as_deref(), "dev")?.display().to_string();
+    let new = match &args.binary {
+        Some(binary) => shell.levelhead(Some(binary), "dev")?,
+        None => cross::binary(shell, &shell.host()?, "dev")?,
+    };
+    let new = new.display().to_string();
+
     let mut failures = Vec::new();
     for release in &RELEASES {
         if !args.versions.is_empty() && !args.versions.iter().any(|name| name == release.version) {
@@ -100,6 +110,9 @@ fn checks(release: &Release, old: &str, new: &str) -> Vec<Cmd> {
         checks.push(runner("check", new, old, scenario));
         checks.push(runner("check", old, new, scenario));
     }
+    if release.commit == ON_KUBERNETES {
+        checks.push(Cmd::new("xtask/kubernetes/upgrade.sh").args([old, new]));
+    }
     checks
 }
 
@@ -113,9 +126,18 @@ fn binary(shell: &Shell, folder: &Path, commit: &str) -> Result<PathBuf> {
     let source = folder.join("source");
     let export = format!(r#"mkdir -p "$0" && git archive {commit} | tar -xC "$0""#);
     shell.run(&Cmd::new("sh -c").args([export]).args([source.display()]))?;
-    let build = Cmd::new("cargo build --locked").env("CARGO_TARGET_DIR", "target");
+
+    let mut build = Cmd::new("cargo build --locked").env("CARGO_TARGET_DIR", "target");
+    let mut built = source.join("target");
+    if commit == ON_KUBERNETES {
+        let host = shell.host()?;
+        let flags = format!("{STATIC_FLAGS} -C relocation-model=static");
+        build = build.args(["--target", &host]).env("RUSTFLAGS", flags);
+        built.push(host);
+    }
     Shell::at(&source).run(&build.env("CARGO_INCREMENTAL", 0))?;
-    fs::rename(source.join("target/debug/levelhead"), &binary)
+
+    fs::rename(built.join("debug/levelhead"), &binary)
         .with_context(|| format!("could not create {}", binary.display()))?;
     fs::remove_dir_all(&source)
         .with_context(|| format!("could not remove {}", source.display()))?;
