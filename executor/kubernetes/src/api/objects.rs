@@ -48,6 +48,8 @@ pub(crate) struct Annotations {
     pub(crate) hook: String,
     #[serde(rename = "levelhead/healing")]
     pub(crate) healing: String,
+    #[serde(rename = "levelhead/serving")]
+    pub(crate) serving: String,
     #[serde(rename = "levelhead/finished")]
     pub(crate) finished: String,
     #[serde(rename = "levelhead/content")]

@@ -43,6 +43,8 @@ struct Wanted {
     /// The size of each group whose slots need Services, because a set gives its Pods other host names.
     slots: BTreeMap<GroupId, u32>,
     budgets: Specs,
+    /// With budgets: the number of bare Pods that get traffic.
+    serving: usize,
 }
 
 /// The names that the run's Pods cannot rely on.
@@ -104,6 +106,11 @@ fn wanted(cluster: &Cluster, shape: &ClusterShape) -> Wanted {
             wanted.budgets.insert(names::label(&format!("{}-{}", shape.run, group.group)), spec);
         }
     }
+
+    if !wanted.budgets.is_empty() {
+        let serves = |pod: &Pod| !pod.heals() && pod.metadata.labels.serving == "true";
+        wanted.serving = cluster.pods(shape.uuid).matching(serves).len();
+    }
     wanted
 }
 
@@ -122,10 +129,23 @@ impl Groups {
             let conflicts = Box::pin(apply_names(cluster, &shape, &wanted)).await?;
             let budgets = list(cluster, BUDGETS).await?;
             Box::pin(apply(cluster, &shape, BUDGETS, &wanted.budgets, &budgets)).await?;
+            recount(cluster, &wanted, &budgets).await?;
             *applied = Applied { wanted, at: Some(Instant::now()), conflicts: Arc::new(conflicts) };
         }
         Ok(Arc::clone(&applied.conflicts))
     }
+}
+
+/// Kubernetes goes on counting a Pod that has lost its label, until something changes the budget.
+async fn recount(cluster: &Cluster, wanted: &Wanted, budgets: &Found) -> Result<(), ApiError> {
+    let serving = wanted.serving.to_string();
+    for (metadata, _) in wanted.budgets.keys().filter_map(|name| budgets.get(name)) {
+        if metadata.annotations.serving != serving {
+            let patch = json!({"metadata": {"annotations": {names::SERVING: serving}}});
+            unless_refused(cluster.api.patch(BUDGETS, "", metadata, patch).await)?;
+        }
+    }
+    Ok(())
 }
 
 async fn apply_names(

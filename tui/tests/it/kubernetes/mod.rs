@@ -2,12 +2,14 @@
 
 mod config;
 mod declarations;
+mod drains;
 mod driver_pod;
 mod failures;
 mod faults;
 mod guarded;
 mod guide;
 mod habits;
+mod healing;
 mod images;
 mod lifecycle;
 mod mixed;
