@@ -48,26 +48,35 @@ pub fn add_databases(
 /// Adds the databases of `facts`.
 pub(super) fn add(mut imported: Imported, facts: &mut Facts) -> Result<Imported> {
     for engine in facts.databases.clone() {
-        let name = engine.name();
         let file = File(imported.text.parse().map_err(|error: toml_edit::TomlError| {
             let message = format!("the cluster file is not valid: {}", error.message());
             ImportError::hinted(message, "`levelhead validate` shows the place")
         })?);
 
-        let clash =
-            ["group", "volume", "service"].into_iter().find(|it| file.get(&[it, name]).is_some());
-        if let Some(group) = file.groups().find(|group| file.engine_of(group) == Some(engine)) {
-            if facts.choices.with.contains(&engine) {
-                facts.took(group, format!("it is {name} already, so none was added"));
+        let is_asked_for = facts.choices.with.contains(&engine);
+        let present = file.groups().find(|group| file.engine_of(group) == Some(engine));
+        if let Some(group) = present
+            && !(is_asked_for && file.is_left_behind(engine))
+        {
+            if is_asked_for {
+                facts.took(group, format!("it is {} already, so none was added", engine.name()));
             }
-        } else if let Some(kind) = clash {
+            continue;
+        }
+
+        // The old group and its volume must stay until the data is copied.
+        let mut name = engine.name().to_owned();
+        if present.is_some() && file.table_named(&name).is_some() {
+            name.push('2');
+        }
+        if let Some(kind) = file.table_named(&name) {
             let message =
                 format!("the file has a {kind} `{name}`, whose data would not know a new password");
             let hint = "rename or remove it, and repeat the command";
             return Err(ImportError::hinted(message, hint));
-        } else {
-            imported.text = file.clone().with(engine, facts);
         }
+
+        imported.text = file.clone().with(engine, &name, present, facts);
     }
     Ok(imported)
 }
@@ -76,8 +85,8 @@ pub(super) fn add(mut imported: Imported, facts: &mut Facts) -> Result<Imported>
 struct File(DocumentMut);
 
 impl File {
-    fn with(mut self, engine: Engine, facts: &mut Facts) -> String {
-        let name = engine.name();
+    /// Adds the group `name`. If it is to succeed the group `old`, the clients stay with that one.
+    fn with(mut self, engine: Engine, name: &str, old: Option<&str>, facts: &mut Facts) -> String {
         let (port, password, container) = templates::of(engine);
         let clients = self.clients();
         let provider = clients.first().and_then(|group| self.text_of(group, "provider"));
@@ -103,7 +112,10 @@ impl File {
         let address = if by_name { direct } else { ["", ".host", ".port"].map(through) };
         let variables =
             templates::client_variables(engine, facts, &address, &format!("${{{password}}}"));
-        self.connect(&clients, name, &variables, facts);
+        match old {
+            Some(old) => facts.warn(name, format!("it starts empty, so the clients still use `{old}`; copy the data, and then give them the address {}", address[0])),
+            None => self.connect(&clients, name, &variables, facts),
+        }
 
         facts.add_secret(password, Secret::New);
         if facts.known.contains_key(password) {
@@ -115,10 +127,20 @@ impl File {
         }
         facts.took(name, format!("added; it stops for a backup at 03:00 UTC, which `levelhead volume restore {name} --latest --stop` restores"));
 
+        let keys = if self.is_kubernetes(&provider) {
+            templates::for_pods(engine)
+        } else if from_package {
+            templates::POSTGRES_OF_PACKAGE.to_owned()
+        } else {
+            container.to_owned()
+        };
+        let mount = |volume: &str| format!("boot.volumes = [\"{volume}");
+        let keys = keys.replace(&mount(engine.name()), &mount(name));
+
         let is_beside =
             !provider.is_empty() && (containers > 0 || from_package || !hosts.is_empty());
         let mut group = Table::new("group", name).with("provider", is_beside.then_some(provider));
-        group.add_lines(if from_package { templates::POSTGRES_OF_PACKAGE } else { container });
+        group.add_lines(&keys);
         group.set(&format!("boot.secret_env.{password}"), format!("env:{password}"));
         group.add_lines("boot.stop_grace = \"2m\"\npolicy.timeouts.cancel = \"3m\"");
         let service = (!by_name).then(|| Table::new("service", name));
@@ -172,6 +194,24 @@ impl File {
         let others = || self.groups().filter(|group| self.engine_of(group).is_none());
         let any_has_code = others().any(|group| self.has_any(group, CODE));
         others().filter(|it| !any_has_code || self.has_any(it, CODE)).map(str::to_owned).collect()
+    }
+
+    /// True if the clients have moved to Kubernetes, and no group of `engine` has.
+    fn is_left_behind(&self, engine: Engine) -> bool {
+        let has_pods = |group: &str| {
+            self.text_of(group, "provider").is_some_and(|provider| self.is_kubernetes(provider))
+        };
+        let mut databases = self.groups().filter(|group| self.engine_of(group) == Some(engine));
+        self.clients().first().is_some_and(|client| has_pods(client)) && !databases.any(has_pods)
+    }
+
+    fn is_kubernetes(&self, provider: &str) -> bool {
+        self.get(&["provider", provider, "kind"]).and_then(Item::as_str) == Some("kubernetes")
+    }
+
+    /// The kind of a table that a new database `name` would clash with.
+    fn table_named(&self, name: &str) -> Option<&'static str> {
+        ["group", "volume", "service"].into_iter().find(|kind| self.get(&[kind, name]).is_some())
     }
 
     /// A group without an image, such as `postgres` from a package, is judged by its name.

@@ -66,6 +66,44 @@ boot.stop_target = "main"
 policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -p {port} -U app", interval = "1s" }
 "#;
 
+/// A new disk has the folder `lost+found`, which `initdb` refuses, so the data is in `data`, as with the
+/// package. The script also starts from a restored backup of either other template. A Pod takes its stop
+/// signal from the image. As process 1, PostgreSQL would inherit a probe that is killed, take that for a
+/// crash, and drop all connections.
+const POSTGRES_OF_POD: &str = r#"shape.image = "postgres:17"
+boot.command = ["sh", "-ec", '''
+cd /var/lib/postgresql/data
+if [ -e PG_VERSION ]; then
+  # A backup from Docker has the data at the top.
+  PGDATA=$PWD
+elif [ ! -d data ]; then
+  rm -rf new
+  PGDATA=$PWD/new docker-ensure-initdb.sh
+  mv new data
+fi
+docker-ensure-initdb.sh
+cd "$PGDATA"
+version=$(cat PG_VERSION)
+if [ "$version" != "$PG_MAJOR" ]; then
+  echo "error: this data needs shape.image = \"postgres:$version\"; to upgrade, dump it there and load the dump" >&2
+  exit 1
+fi
+if ! grep -q '^listen_addresses' postgresql.conf; then
+  # A backup from a server's package admits only local clients.
+  echo 'host all all all scram-sha-256' >>pg_hba.conf
+  echo "listen_addresses = '*'" >>postgresql.conf
+fi
+printf 'ALTER ROLE app PASSWORD $pw$%s$pw$\n' "$POSTGRES_PASSWORD" | gosu postgres postgres --single postgres >/dev/null
+exec docker-entrypoint.sh postgres
+''']
+boot.ports = { sql = 5432 }
+boot.volumes = ["postgres:/var/lib/postgresql/data"]
+boot.env = { POSTGRES_USER = "app", POSTGRES_DB = "app", PGUSER = "app", PGDATA = "/var/lib/postgresql/data/data" }
+boot.init = true
+boot.secret_env.PGPASSWORD = "env:POSTGRES_PASSWORD"
+policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -U app", interval = "1s" }
+"#;
+
 const MARIADB: &str = r#"shape.image = "mariadb:11.4"
 boot.command = ["sh", "-ec", '''
 unset MYSQL_PWD
@@ -94,6 +132,28 @@ boot.secret_env.REDISCLI_AUTH = "env:REDIS_PASSWORD"
 boot.stop_signal = "TERM"
 policy.probes.readiness = { exec = "redis-cli -e ping", interval = "1s" }
 "#;
+
+/// A Pod has no `configs`. Its manifest has only the name of the variable with the password.
+const REDIS_OF_POD: &str = r#"shape.image = "redis:7.2"
+boot.command = "redis-server --requirepass {secret:REDIS_PASSWORD} --dir /data --appendonly yes"
+boot.ports = { redis = 6379 }
+boot.volumes = ["redis:/data"]
+boot.secret_env.REDISCLI_AUTH = "env:REDIS_PASSWORD"
+policy.probes.readiness = { exec = "redis-cli -e ping", interval = "1s" }
+"#;
+
+/// The keys of the group of `engine` on Kubernetes.
+pub(super) fn for_pods(engine: Engine) -> String {
+    let keys = match engine {
+        Engine::Postgres => POSTGRES_OF_POD,
+        Engine::Mariadb => MARIADB,
+        Engine::Redis => REDIS_OF_POD,
+    };
+
+    // A command in a Pod is slow to start on a busy machine, and a late probe takes the database out of
+    // its Service.
+    keys.replace(r#"interval = "1s""#, r#"interval = "5s", timeout = "5s""#)
+}
 
 /// The port, the variable with the password, and the keys of the group.
 pub(super) const fn of(engine: Engine) -> (u16, &'static str, &'static str) {

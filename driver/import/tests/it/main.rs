@@ -6,6 +6,7 @@ mod guesses;
 mod host_mounts;
 mod invalid;
 mod meaning;
+mod pods;
 mod projects;
 mod start;
 mod support;
