@@ -37,7 +37,10 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let may_disrupt = commands_of(sim, written).any(|it| {
         matches!(
             it,
-            Command::Plain(Input::Rollback(_)) | Command::Restore(_) | Command::Override(_)
+            Command::Plain(Input::Rollback(_))
+                | Command::Restore(_)
+                | Command::RestoreGroup(_)
+                | Command::Override(_)
         )
     });
     let is_exempt = row.source == ShapeSource::Driver

@@ -319,6 +319,14 @@ pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
     } else if let Command::Plain(Input::Stop(subject) | Input::Start(subject)) = command {
         let group = subject.parse::<LogicalNodeId>().map(|slot| slot.group.to_string());
         sim.truth.switched.insert(group.unwrap_or_else(|_| subject.clone()));
+    } else if let Command::Plain(Input::Restart(subject)) = command {
+        // A restart starts nodes that are stopped, also those that a backup has stopped.
+        let group = subject.parse::<LogicalNodeId>().map(|slot| slot.group.to_string());
+        let group = group.unwrap_or_else(|_| subject.clone());
+        let record = crate::world::data_tasks::stored_record(sim);
+        if record.stopped().any(|(_, slot)| slot.group.as_str() == group) {
+            sim.truth.switched.insert(group);
+        }
     } else if *command == Command::Up {
         let stuck = sim.disk.records().filter(|record| record.is_stuck());
         sim.truth.stuck_at_up = stuck.map(|record| record.attempt.uuid).collect();

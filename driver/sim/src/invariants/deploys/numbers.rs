@@ -151,9 +151,19 @@ fn rollback_is_exact(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     )
 }
 
-/// True if a file that was read before an `env set` has been applied after it. The variable then belongs
-/// to the code. A server, which has `env set`, never reloads its file.
+/// True if a file that was read before an `env set` has been applied after it, or if a reload has
+/// overtaken an `env set`. The variable then belongs to the code. A server, which has `env set`, never
+/// reloads its file.
 fn has_reloaded_variable(oracle: &Oracle) -> bool {
+    let has_overtaken = oracle.entries.windows(2).any(|pair| {
+        matches!(pair[0].request, Request::SetVariable(_))
+            && pair[1].request == Request::Reload
+            && !pair[1].began_at_rest
+    });
+    if has_overtaken {
+        return true;
+    }
+
     let mut reloads = oracle.entries.iter().filter(|entry| entry.request == Request::Reload);
     reloads.any(|entry| {
         entry.changed().any(|(name, new)| {

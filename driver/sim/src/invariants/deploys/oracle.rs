@@ -192,7 +192,14 @@ impl Oracle {
             if changed.any(|(name, _)| last.changed().all(|(own, _)| own != name)) {
                 return None;
             }
-            return earlier.next().filter(|_| self.is_at_rest() || last.request.is_deploy());
+
+            // A release of jobs or routes alone does not show that the code of a skipped one serves.
+            let target = earlier.next()?;
+            let follows_skipped = target.checked_sub(1).as_ref().is_some_and(is_superseded);
+            if follows_skipped && self.entries[target].request == Request::Other {
+                return None;
+            }
+            return (self.is_at_rest() || last.request.is_deploy()).then_some(target);
         };
 
         let code = |entry: &Entry| entry.services.get(group).map(|service| service.content.code);

@@ -142,6 +142,13 @@ fn backup_stops_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         .find(|task| task.action == job.action)
         .ok_or("the journal has no stop")?;
     for node in stop.slots.iter().filter_map(|slot| sim.disk.record(slot)) {
+        // A person has restarted it. The volume's lock delays that, or the backup counts as failed.
+        let group = sim.disk.shape().and_then(|row| row.shape.wanted(&node.slot));
+        let is_on = group.is_some_and(|group| !group.power.is_off(node.slot.index));
+        if is_on && sim.truth.switched.contains(node.slot.group.as_str()) {
+            continue;
+        }
+
         // The backup gives up on a node that cannot be stopped, and then counts as failed.
         let is_stuck = node.is_cut_off() || node.hold.is_some() || sim.history.jumped;
         unless(node.may_run() && !is_stuck, || format!("{} still runs", node.slot))?;
