@@ -128,16 +128,16 @@ fn binary(shell: &Shell, folder: &Path, commit: &str) -> Result<PathBuf> {
     shell.run(&Cmd::new("sh -c").args([export]).args([source.display()]))?;
 
     let mut build = Cmd::new("cargo build --locked").env("CARGO_TARGET_DIR", "target");
-    let mut built = source.join("target");
+    let mut output = source.join("target");
     if commit == ON_KUBERNETES {
         let host = shell.host()?;
         let flags = format!("{STATIC_FLAGS} -C relocation-model=static");
         build = build.args(["--target", &host]).env("RUSTFLAGS", flags);
-        built.push(host);
+        output.push(host);
     }
     Shell::at(&source).run(&build.env("CARGO_INCREMENTAL", 0))?;
 
-    fs::rename(built.join("debug/levelhead"), &binary)
+    fs::rename(output.join("debug/levelhead"), &binary)
         .with_context(|| format!("could not create {}", binary.display()))?;
     fs::remove_dir_all(&source)
         .with_context(|| format!("could not remove {}", source.display()))?;

@@ -68,7 +68,7 @@ fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out:
         let Some(rule) = key.support else { continue };
         if value.get_ref().as_bool() == Some(false)
             || value.get_ref().as_array().is_some_and(|list| list.is_empty())
-            || value.get_ref().as_table().is_some_and(|table| table.is_empty())
+            || value.get_ref().as_table().is_some_and(toml::de::DeTable::is_empty)
         {
             continue;
         }

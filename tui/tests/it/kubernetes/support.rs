@@ -174,7 +174,9 @@ impl Cluster {
 
     pub(crate) fn until_empty(&self) {
         until("the namespace has nothing of the run", || {
-            self.objects("pods,statefulsets,configmaps,secrets,services,ingresses,pvc").is_empty().then_some(())
+            self.objects("pods,statefulsets,configmaps,secrets,services,ingresses,pvc")
+                .is_empty()
+                .then_some(())
         });
     }
 }

@@ -35,12 +35,7 @@ impl Reader {
         page.alias(world.dir().to_str().unwrap(), "/home/me");
         page.alias(&Rig::address(1), SERVER);
 
-        let reader = Self {
-            world,
-            page,
-            namespace: namespace.to_owned(),
-            step: 0,
-        };
+        let reader = Self { world, page, namespace: namespace.to_owned(), step: 0 };
         fs::create_dir(reader.path("")).unwrap();
         reader
     }
@@ -53,14 +48,8 @@ impl Reader {
     pub(super) fn run(&self, line: &str) -> (i32, String) {
         let output = self.world.dir().join("output");
         let mut command = shell(&self.world, &format!("exec 2>&1; {line}"));
-        command
-            .current_dir(self.path(""))
-            .env("HOME", self.world.dir())
-            .env_remove("KUBECONFIG");
-        let mut child = command
-            .stdout(File::create(&output).unwrap())
-            .spawn()
-            .unwrap();
+        command.current_dir(self.path("")).env("HOME", self.world.dir()).env_remove("KUBECONFIG");
+        let mut child = command.stdout(File::create(&output).unwrap()).spawn().unwrap();
         (code(ended(&mut child)), fs::read_to_string(output).unwrap())
     }
 
@@ -80,13 +69,8 @@ impl Reader {
     pub(super) fn follow(&mut self, title: &str) {
         self.step += 1;
         let page = self.page.text().to_owned();
-        let (_, rest) = page
-            .split_once(&format!("\n{}. **{title}", self.step))
-            .expect(title);
-        let text = rest
-            .split(&format!("\n{}. **", self.step + 1))
-            .next()
-            .unwrap();
+        let (_, rest) = page.split_once(&format!("\n{}. **{title}", self.step)).expect(title);
+        let text = rest.split(&format!("\n{}. **", self.step + 1)).next().unwrap();
 
         for block in text.split("```").skip(1).step_by(2) {
             // The closing fence has the indentation of the block.
@@ -114,18 +98,12 @@ impl Reader {
     }
 
     fn localized(&self, text: &str) -> String {
-        text.replace(NAMESPACE, &self.namespace)
-            .replace(SERVER, &Rig::address(1))
+        text.replace(NAMESPACE, &self.namespace).replace(SERVER, &Rig::address(1))
     }
 
     /// Asserts that no step is left.
     pub(super) fn finish(self) {
-        assert!(
-            !self
-                .page
-                .text()
-                .contains(&format!("\n{}. **", self.step + 1))
-        );
+        assert!(!self.page.text().contains(&format!("\n{}. **", self.step + 1)));
         self.page.finish();
     }
 }
@@ -159,7 +137,5 @@ pub(super) fn patched(file: &str, diff: &str) -> String {
 }
 
 fn end_of_table(lines: &[&str], header: usize) -> usize {
-    (header + 1..lines.len())
-        .find(|at| lines[*at].starts_with('['))
-        .unwrap_or(lines.len())
+    (header + 1..lines.len()).find(|at| lines[*at].starts_with('[')).unwrap_or(lines.len())
 }

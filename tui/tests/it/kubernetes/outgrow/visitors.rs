@@ -26,10 +26,7 @@ pub(super) struct Visitors(Arc<Mutex<Log>>);
 
 impl Visitors {
     pub(super) fn start(address: &str) -> Self {
-        let log = Arc::new(Mutex::new(Log {
-            address: address.to_owned(),
-            ..Log::default()
-        }));
+        let log = Arc::new(Mutex::new(Log { address: address.to_owned(), ..Log::default() }));
         let weak = Arc::downgrade(&log);
         thread::spawn(move || {
             for number in 1..u32::MAX {
@@ -88,9 +85,5 @@ pub(super) fn order(address: &str, number: u32) -> Result<String, String> {
     let words = ["-fsS", "-m", "30", "-H", "Host: shop.test", &url];
     let done = Command::new("curl").args(words).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-    if done.status.success() {
-        Ok(text(&done.stdout))
-    } else {
-        Err(text(&done.stderr))
-    }
+    if done.status.success() { Ok(text(&done.stdout)) } else { Err(text(&done.stderr)) }
 }
