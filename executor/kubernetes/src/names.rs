@@ -11,7 +11,7 @@ pub(super) const SLOT: &str = "levelhead/slot";
 /// [`NODE`] on a workload's Pod, and `helper` on one for a hook or a verify command.
 pub(super) const ROLE: &str = "levelhead/role";
 pub(super) const NETWORK: &str = "levelhead/network";
-/// `true` on the Pods that Services send traffic to. On a budget, the number of the bare ones.
+/// `true` on the Pods that Services send traffic to. On a budget, a digest of the bare ones.
 pub(super) const SERVING: &str = "levelhead/serving";
 /// The name of the set that a Pod has, or may get.
 pub(super) const SET: &str = "levelhead/set";

@@ -43,8 +43,8 @@ struct Wanted {
     /// The size of each group whose slots need Services, because a set gives its Pods other host names.
     slots: BTreeMap<GroupId, u32>,
     budgets: Specs,
-    /// With budgets: the number of bare Pods that get traffic.
-    serving: usize,
+    /// With budgets: the names of the bare Pods that get traffic.
+    serving: BTreeSet<String>,
 }
 
 /// The names that the run's Pods cannot rely on.
@@ -109,7 +109,8 @@ fn wanted(cluster: &Cluster, shape: &ClusterShape) -> Wanted {
 
     if !wanted.budgets.is_empty() {
         let serves = |pod: &Pod| !pod.heals() && pod.metadata.labels.serving == "true";
-        wanted.serving = cluster.pods(shape.uuid).matching(serves).len();
+        let pods = cluster.pods(shape.uuid).matching(serves);
+        wanted.serving = pods.iter().map(|pod| pod.metadata.name.clone()).collect();
     }
     wanted
 }
@@ -138,7 +139,7 @@ impl Groups {
 
 /// Kubernetes goes on counting a Pod that has lost its label, until something changes the budget.
 async fn recount(cluster: &Cluster, wanted: &Wanted, budgets: &Found) -> Result<(), ApiError> {
-    let serving = wanted.serving.to_string();
+    let serving = names::digest(&json!(wanted.serving).to_string());
     for (metadata, _) in wanted.budgets.keys().filter_map(|name| budgets.get(name)) {
         if metadata.annotations.serving != serving {
             let patch = json!({"metadata": {"annotations": {names::SERVING: serving}}});
