@@ -68,7 +68,7 @@ policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -p {port} -U app", i
 
 /// A new disk has the folder `lost+found`, which `initdb` refuses, so the data is in `data`, as with the
 /// package. The script also starts from a restored backup of either other template. A Pod takes its stop
-/// signal from the image. As process 1, PostgreSQL would inherit a probe that is killed, take that for a
+/// signal from the image. As process 1, Postgres would inherit a probe that is killed, take that for a
 /// crash, and drop all connections.
 const POSTGRES_OF_POD: &str = r#"shape.image = "postgres:17"
 boot.command = ["sh", "-ec", '''
