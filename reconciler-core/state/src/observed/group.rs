@@ -285,6 +285,13 @@ impl GroupState {
         self.counters.get(Count::Failing)
     }
 
+    /// How many slots wait after an exit with status 0 of a workload that was not stable.
+    #[doc(hidden)]
+    #[inline]
+    pub fn exited_early(&self) -> u32 {
+        self.counters.get(Count::ExitedEarly)
+    }
+
     /// How many attempts may own a lease, including deleting and ambiguous ones.
     #[inline]
     pub fn owning(&self) -> u32 {

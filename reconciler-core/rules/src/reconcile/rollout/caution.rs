@@ -235,17 +235,20 @@ pub(super) fn early_crash(
     caution: Caution,
 ) -> Option<String> {
     let (state, wanted) = updating(observed, desired, name)?;
-    if (state.failing() == 0 && !caution.is_in_trial())
-        || watch(desired, name) == UpdateWatch::Ready
-    {
+    let is_quiet = state.failing() == 0 && state.exited_early() == 0;
+    if is_quiet || watch(desired, name) == UpdateWatch::Ready {
         return None;
     }
     observed.rollout(name)?.rollback_target(wanted.revision).ok()?;
-    // Only a stable node is restarted without a delay. An exit with status 0 counts no failure, but
-    // that node has not survived its trial either.
+
+    // Only a stable node is restarted without a delay. An exit with status 0 counts no failure, and a
+    // worker may end like that after each task. But such a node has not survived its trial, and one
+    // with a readiness probe is meant to go on serving.
+    let probe = wanted.policy.probes.readiness.as_ref();
+    let must_last = caution.is_in_trial() || probe.is_some_and(|probe| !probe.is_engine_health());
     let is_early = |one: &&NodeRecord| {
         let is_clean = one.backoff.failures == 0 && one.backoff.not_before.is_some();
-        one.backoff.delays > 0 || (is_clean && caution.is_in_trial())
+        one.backoff.delays > 0 || (is_clean && must_last)
     };
     new_attempts(state, wanted).filter(is_early).find_map(|one| {
         let message = if let NodeStage::Failed { failure, .. }

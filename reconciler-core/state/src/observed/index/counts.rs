@@ -23,6 +23,8 @@ pub(crate) enum Count {
     Busy,
     /// The slot has failed and is not ready again yet.
     Failing,
+    /// A workload has exited with 0 before it was stable, and the slot is not ready again yet.
+    ExitedEarly,
     /// The current attempt may own a lease.
     Owning,
     /// The node is missing from a listing, reported as exited without proof, or failing liveness.
@@ -59,6 +61,7 @@ fn bits(record: &NodeRecord) -> u32 {
         Count::DeletingJob,
         Count::Busy,
         Count::Failing,
+        Count::ExitedEarly,
         Count::Doubted,
     ];
     let shared = shared.into_iter().fold(0, |all, count| all | bit(count, true));
@@ -78,6 +81,7 @@ fn own_bits(record: &NodeRecord) -> u32 {
     let mut bits = bit(Count::Deleting, record.deletion.is_some())
         | bit(Count::Busy, record.is_open() || record.is_releasing())
         | bit(Count::Failing, is_failing(record))
+        | bit(Count::ExitedEarly, has_exited_early(record))
         | bit(Count::Owning, record.may_own())
         | bit(Count::Doubted, is_doubted(record))
         | bit(Count::Started, record.is_started())
@@ -102,6 +106,10 @@ fn own_bits(record: &NodeRecord) -> u32 {
 /// A ready or completed node is not failing, although its failure count is kept until it is stable.
 fn is_failing(record: &NodeRecord) -> bool {
     record.backoff.failures > 0 && !record.is_ready() && !record.is_completed()
+}
+
+fn has_exited_early(record: &NodeRecord) -> bool {
+    record.backoff.failures == 0 && record.backoff.not_before.is_some() && !record.is_ready()
 }
 
 fn is_doubted(record: &NodeRecord) -> bool {
