@@ -29,8 +29,12 @@ pub fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView> {
 /// `None` if the update was no release, as in a journal of 0.1.1.
 fn releases_of(shape: &ClusterShape, name: &GroupId) -> Option<RollbackReleases> {
     let releases = &shape.origin().releases;
-    let mut deploys = releases.list.iter().filter(|release| release.kind == Kind::Deploy);
-    let failed = deploys.rfind(|release| release.groups.contains_key(name))?.number;
+    let mut changes = releases.list.iter().filter(|release| release.groups.contains_key(name));
+
+    // A person's rollback has failed if the driver has undone it. Otherwise it has undone a deploy.
+    let is_undone = changes.clone().next_back()?.kind == Kind::AutomaticRollback;
+    let may_fail = |kind| kind == Kind::Deploy || (is_undone && kind == Kind::Rollback);
+    let failed = changes.rfind(|release| may_fail(release.kind))?.number;
 
     // A migration keeps the revision that has failed, since going back would run the old one again.
     let live = shape.group(name).and_then(|group| releases.number_of(name, group.revision, failed));

@@ -30,6 +30,22 @@ fn a_count_edit_succeeds_and_keeps_the_failed_deploy_in_status() {
 }
 
 #[test]
+fn a_rollback_that_fails_is_named_as_the_failed_release() {
+    let world = World::new("");
+    let broken = world.dir().join("broken");
+    let script = format!("test ! -e {} && exec sleep 600", broken.display());
+    world.write(&unsettled(&web(&format!(r#"["sh", "-c", "{script}"]"#))));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.write(&unsettled(&web(GOOD)));
+    world.expect(0, &["up", "--yes", "FILE"]);
+
+    std::fs::write(broken, "").unwrap();
+    world.expect(72, &["rollback", "--yes", "--file", "FILE"]);
+    let status = world.expect(0, &["status", "FILE"]).out;
+    assert!(status.contains("release 3 failed, 2 is serving"), "{status}");
+}
+
+#[test]
 fn wait_exits_72_after_a_rollback_until_the_file_is_fixed() {
     let mut world = World::new(&web(GOOD));
     world.expect(0, &["up", "--yes", "FILE"]);
