@@ -34,8 +34,9 @@ ci)
     start_docker
     ;;
 hosts)
-    install --no-install-recommends busybox-static iproute2 iptables jq nginx-light openssh-server \
-        pebble postgresql procps redis-server
+    install --no-install-recommends busybox-static containerd iproute2 iptables jq nginx-light \
+        openssh-server pebble postgresql procps redis-server runc
+    xtask/kubernetes/cluster.sh install
     ;;
 cross)
     rustup target add aarch64-unknown-linux-gnu

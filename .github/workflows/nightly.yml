@@ -29,7 +29,7 @@ jobs:
     timeout-minutes: 180
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
     env:
       CARGO_INCREMENTAL: 0
       CARGO_PROFILE_DEV_DEBUG: 0
@@ -39,6 +39,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: xtask/runner.sh hosts
       - run: cargo xtask ${{ matrix.task }}
 

@@ -74,7 +74,10 @@ pub(crate) fn drill(shell: &Shell) -> Result<()> {
 /// Runs the tests of the Kubernetes provider, including the slow ones that nextest leaves out.
 pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;
-    shell.run(&Cmd::new("cargo test -p tui --test it kubernetes::"))
+
+    // The driver's Pod needs a static binary.
+    let tests = cargo(shell, "test", Linking::Static, None)?;
+    shell.run(&tests.args(["--test", "it", "kubernetes::"]))
 }
 
 /// Boots a system with systemd in a container or a virtual machine, and runs the checks of units in it.
