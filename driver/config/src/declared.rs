@@ -5,13 +5,17 @@ use driver_syntax::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{reader::Section, version::FileVersion},
 };
-use reconciler_core::desired::{DeclaredGroup, GroupKind, Origin, UpdateWatch};
+use reconciler_core::{
+    desired::{DeclaredGroup, GroupKind, Origin, UpdateWatch},
+    id::ProviderName,
+};
 
 /// The origin of the file's shape. It is empty for a version 1 file that uses no newer key.
 pub(super) fn origin(
     root: &Section<'_>,
     version: FileVersion,
     groups: &[ParsedGroup<'_>],
+    is_cluster: impl Fn(&ProviderName) -> bool,
     out: &mut Report,
 ) -> Origin {
     let mut origin = Origin::default();
@@ -21,12 +25,13 @@ pub(super) fn origin(
         declared.follows_image =
             follows_image(parsed, version, out) && group.spec.shape.image.is_some();
         declared.may_surge = parsed.may_surge && group.policy.kind == GroupKind::Service;
+        declared.is_on_cluster = is_cluster(&group.spec.provider);
         declared.watch = watch(parsed, version);
         origin.groups.insert(group.group.clone(), declared);
     }
     let is_needed = version == FileVersion::V2
         || root.raw("on_edit").is_some()
-        || origin.groups.values().any(|declared| declared.follows_image);
+        || origin.groups.values().any(|declared| declared.follows_image || declared.is_on_cluster);
     if is_needed { origin } else { Origin::default() }
 }
 

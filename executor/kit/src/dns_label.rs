@@ -5,6 +5,11 @@ use sha2::{Digest as _, Sha256};
 /// The greatest length of a DNS label.
 pub const MAX: usize = 63;
 
+/// The key under which a lease has the full name of the slot `label`, if that label leads elsewhere.
+pub fn full_name_key(label: &str) -> String {
+    format!("peer.{label}")
+}
+
 /// `text` if it is a DNS label of at most `max` bytes that starts with a letter, and otherwise a
 /// similar one that is. `max` is at least 10.
 pub fn of(text: &str, max: usize) -> String {

@@ -50,7 +50,8 @@ impl ProviderFactory for KubernetesFactory {
         if has_agent {
             found.at_start("agent_path", options.agent_path.unwrap_or_default());
         }
-        if !spec.services_used().is_empty() {
+        // A restart would gain nothing from its removal.
+        if !spec.services_used().is_empty() && options.driver_address.is_some() {
             found.at_start("driver_address", serde_json::json!(options.driver_address));
         }
         if !spec.network_attachments().is_empty() {

@@ -24,7 +24,7 @@ pub(super) const LEASE: &str = "levelhead/lease";
 pub(super) const SESSION: &str = "levelhead/session";
 /// The annotation with the last hook of a lease.
 pub(super) const HOOK: &str = "levelhead/hook";
-/// The annotation of a Pod that Kubernetes heals, with a digest of its probes.
+/// The annotation of a Pod that Kubernetes heals.
 pub(super) const HEALING: &str = "levelhead/healing";
 /// The annotation of a job's Pod whose sidecars were ended after the job.
 pub(super) const FINISHED: &str = "levelhead/finished";

@@ -202,7 +202,10 @@ impl ProvisionPlugin for KubernetesPlugin {
         lease: &'a LeaseFacts,
         _workload: &'a ProviderMetadata,
     ) -> Effect<'a, ()> {
-        Box::pin(set::hand_over(&self.cluster, ctx, pod_name(lease)))
+        Box::pin(async move {
+            session::await_sidecars(&self.cluster, ctx, pod_name(lease)).await?;
+            set::hand_over(&self.cluster, ctx, pod_name(lease)).await
+        })
     }
 
     fn run_hook<'a>(&'a self, ctx: &'a EffectContext, run: &'a HookRun) -> Effect<'a, ()> {

@@ -115,7 +115,8 @@ fn bare_pods(shape: &ClusterShape, group: &RunNodeGroupSpec) -> Option<(String, 
         return None;
     }
 
-    let (name, why) = (&group.group, shape.needs_driver(group)?);
+    let name = &group.group;
+    let why = shape.needs_driver(group)?;
     Some((
         format!(
             "`{name}` stays on bare Pods, which heal only while a driver runs: a StatefulSet {why}"

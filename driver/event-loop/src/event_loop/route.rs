@@ -240,8 +240,7 @@ impl EventLoop {
         let since = now.checked_sub(age).unwrap_or(now);
         let refresh = Refresh::begin(&self.cx, &mut self.inventory, change, since);
 
-        // An operator may just have restored a lost volume.
-        let resources = self.resources.inspect_lost_data(&self.cx);
+        let resources = self.resources.inspect_before_plan(&self.cx);
         match self.requests.push_plan(waiter, inspections, resources, refresh) {
             Some(waiter) => self.resume(waiter),
             None => self.publisher.mark_stale(),

@@ -155,16 +155,21 @@ impl ResourceRunner {
         })));
     }
 
-    /// Inspects the lost volumes, which an operator may just have restored. Returns those whose
-    /// result is to be awaited.
-    pub(crate) fn inspect_lost_data(&mut self, cx: &Context) -> BTreeSet<ResourceId> {
-        let records = cx.controller.cluster().resources();
-        let lost = records.filter(|it| it.state == ResourceState::Lost && it.holds_data());
+    /// Inspects what an operator may just have changed: the lost volumes, and the services that a
+    /// cluster has. Returns those whose result is to be awaited.
+    pub(crate) fn inspect_before_plan(&mut self, cx: &Context) -> BTreeSet<ResourceId> {
+        let shape = cx.controller.shape();
+        let due =
+            cx.controller.cluster().resources().filter(|record| match record.spec.as_service() {
+                Some(service) => shape.is_on_cluster(&service.group),
+                None => record.state == ResourceState::Lost && record.holds_data(),
+            });
+
         let is_awaited = |id: &ResourceId| {
             self.inspect(cx, id);
             matches!(self.calls.get(id), Some(Calls { running: Some(Running::Inspection(_)), .. }))
         };
-        lost.map(|record| record.id.clone()).filter(is_awaited).collect_tree()
+        due.map(|record| record.id.clone()).filter(is_awaited).collect_tree()
     }
 
     /// Performs an effect. If this driver is stopping or was replaced, the next one takes over.

@@ -259,6 +259,8 @@ defects! {
     RentUndeclared => "sweeps-hold",
     /// The planner does not know that a provider is a cluster.
     ClusterUndeclared => "gateway-stays",
+    /// A cluster does not report that it restarts and probes its workloads.
+    HealingUnreported => "cluster-follows-the-run",
     /// A cluster does not report that its Ingress lacks an address.
     IngressTroubleUnreported => "gateway-stays",
     /// A cluster does not report that a claim is being deleted.

@@ -488,6 +488,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::deploys::databases::INVARIANTS,
     &super::handovers::INVARIANTS,
     &super::outages::standing_orders::INVARIANTS,
+    &super::outages::healing::INVARIANTS,
 ];
 
 fn lists(has_setup: bool) -> impl Iterator<Item = &'static Invariant> {

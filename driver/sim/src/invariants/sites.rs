@@ -233,12 +233,9 @@ fn gateway_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(cluster) = sim.setup().and_then(|setup| setup.cluster.as_deref()) else {
         return Ok(());
     };
-    if !driver
-        .controller()
-        .shape()
-        .groups()
-        .any(|group| group.count > 0 && group.spec.provider.as_str() == cluster)
-    {
+    let mut groups = driver.controller().shape().groups();
+    let has_moved = groups.any(|group| group.count > 0 && group.spec.provider.as_str() == cluster);
+    if !has_moved || sim.setup().is_none_or(|setup| setup.site.is_none()) {
         return Ok(());
     }
     sim.coverage.count();

@@ -89,7 +89,7 @@ pub struct Setup {
     /// A revision, or a value of the run's variable, with which a workload exits at once. With this,
     /// nothing else may make a node fail.
     pub crashing: Option<u32>,
-    /// The provider that serves domains itself.
+    /// The provider that serves domains itself, and that restarts and probes its workloads.
     pub cluster: Option<String>,
     /// A group that calls the service of the site.
     pub caller: Option<String>,
@@ -161,6 +161,8 @@ pub enum Action {
     PowerLoss(String),
     /// The cluster replaces the workload of a slot, on the same lease.
     Evict(String),
+    /// Whether the file has a readiness probe that cannot pass. A running driver does not notice that.
+    WrongProbe(bool),
     /// No driver reaches the gateway of a host for this many milliseconds.
     GatewayCutOff(String, u64),
     /// The gateway of a host loses its table.

@@ -14,7 +14,7 @@ use executor_plugin::{
 };
 use reconciler_core::{
     cost::Money,
-    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec},
+    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec, Policy, ProbeCheck},
     id::ProviderName,
     ownership::Capacity,
 };
@@ -50,6 +50,14 @@ pub(crate) const RETIRING: u32 = 2;
 /// The last minute in which it fires, counted from [`FIRST_MINUTE`].
 pub(crate) const LAST_CRON_MINUTE: u64 = 4;
 
+/// The command of a probe that never passes.
+pub(crate) const WRONG_PROBE: &str = "aks";
+
+pub(crate) fn has_wrong_probe(policy: &Policy) -> bool {
+    let wrong = ProbeCheck::Exec { argv: vec![WRONG_PROBE.to_owned()] };
+    policy.probes.readiness.as_ref().is_some_and(|probe| probe.check == wrong)
+}
+
 /// The variable of `env set`.
 pub(crate) const VARIABLE: &str = "MODE";
 
@@ -62,6 +70,7 @@ pub(crate) struct ConfigFile {
     absent: BTreeSet<String>,
     /// The run's value of [`VARIABLE`].
     pub(crate) variable: Option<u32>,
+    pub(crate) has_wrong_probe: bool,
     pub(crate) registry: ProviderRegistry,
     /// The providers of the first valid content. No edit changes them.
     pub(crate) providers: BTreeMap<ProviderName, ProviderDecl>,
@@ -103,6 +112,7 @@ impl ConfigFile {
                 .collect(),
             absent: BTreeSet::new(),
             variable: None,
+            has_wrong_probe: false,
             registry: ProviderRegistry::new(["strict", RENTED, OWN].map(factory)),
             providers: BTreeMap::new(),
             defect,
@@ -259,6 +269,8 @@ impl ConfigFile {
         let mut add = |line: &str| writeln!(text, "{line}").unwrap_or_default();
         match setup.schedule.filter(|_| name == CRON) {
             Some(schedule) => add(&schedule_text(schedule)),
+            // With a limit, a cluster would not be given the probes.
+            None if setup.cluster.is_some() && setup.site.is_none() => {}
             None => add("policy.restart.attempts = 4"),
         }
         let canary = setup.canary.as_ref().filter(|_| self.defect != Some(Defect::CanaryIgnored));
@@ -322,7 +334,10 @@ impl ConfigFile {
         }
         let probes = [("startup", 2, 5), ("liveness", 5, 3), ("readiness", 3, 2)];
         for (kind, interval, failures) in probes.into_iter().filter(|_| group.probed) {
-            let probe = format!("exec = ['ask'], interval = {interval}, failures = {failures}");
+            let is_wrong = self.has_wrong_probe && kind == "readiness";
+            let command = if is_wrong { WRONG_PROBE } else { "ask" };
+            let probe =
+                format!("exec = ['{command}'], interval = {interval}, failures = {failures}");
             add(&format!("policy.probes.{kind} = {{ {probe} }}"));
         }
         if setup.writer.as_ref() == Some(name) {

@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 
 use super::{
-    config::RENTED,
+    config::{RENTED, WRONG_PROBE},
     images::image,
     resources::{Origin, ProbeFault, Resource},
 };
@@ -84,6 +84,7 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
         origin: Origin::Foreign,
         is_stopped: false,
         evictions: 0,
+        healing: None,
         handle: ProviderMetadata::default(),
     };
     sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
@@ -153,6 +154,9 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
             sim.machines.failing_until.insert(*call, until);
         }
         Action::Edit(name, revision) => sim.edit_config(|config| config.revise(name, *revision)),
+        Action::WrongProbe(is_wrong) => {
+            sim.edit_config(|config| config.has_wrong_probe = *is_wrong);
+        }
         Action::Command(command) => return sim.command(command.clone()),
     }
     sim.record_activity();
@@ -171,7 +175,13 @@ pub(crate) fn answer(
     let (now, faults) = (sim.now(), &sim.resources.probe_faults);
     let fault = (!faults.is_empty()).then(|| faults.get(&call.request.slot.to_string())).flatten();
     let why = || Redacted::new("injected by the scenario");
+
+    // A cluster goes on with the probe that it was given.
+    let healing = resource.and_then(|lease| lease.healing);
+    let is_wrong = call.argv == [WRONG_PROBE] || healing.is_some_and(|terms| terms.has_wrong_probe);
+
     let answer = match fault.filter(|fault| runs && fault.until > now) {
+        None if runs && is_wrong && call.kind == ProbeKind::Readiness => ProbeAnswer::Failed(why()),
         None if runs => ProbeAnswer::Passed,
         None => ProbeAnswer::Unknown(why()),
         Some(fault) if fault.mute => ProbeAnswer::Unknown(why()),

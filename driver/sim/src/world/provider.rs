@@ -15,6 +15,7 @@ use executor_plugin::{
 };
 use reconciler_core::{
     cost::Money,
+    desired::GroupKind,
     effect::{
         CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing,
         NodeRequest, WorkloadState,
@@ -26,14 +27,15 @@ use reconciler_core::{
 
 use super::{
     attachments::SimHandler,
-    config::{ConfigFile, HOURLY_DOLLARS, RENTED},
+    config::{ConfigFile, HOURLY_DOLLARS, RENTED, has_wrong_probe},
     effect::{ApplyContext, Target},
     faults::answer,
     hosts::{OWN, SimHosts},
     machines::{SimMachines, stop_after_ms},
     observation::{inspect_attempt, listing},
     resources::{
-        Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
+        Healing, Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal,
+        session_of,
     },
     work::Worker,
 };
@@ -145,6 +147,21 @@ impl SimProvider {
         });
         let handle = ProviderMetadata::new(facts);
         if has_files { handle.with_files() } else { handle }
+    }
+
+    /// The terms of a workload that starts now, if this is a cluster.
+    fn healing(&self, request: &NodeRequest) -> Option<Healing> {
+        if !self.is_cluster {
+            return None;
+        }
+
+        self.shared.with(|sim| {
+            let mut attempts = sim.disk.record(&request.slot)?.attempts();
+            let policy = &attempts.find(|record| record.attempt == request.attempt)?.policy;
+            let has_wrong_probe = has_wrong_probe(policy);
+            let is_reported = self.defect != Some(Defect::HealingUnreported);
+            (policy.kind == GroupKind::Service).then_some(Healing { has_wrong_probe, is_reported })
+        })
     }
 
     async fn list(&self) -> Listing {
@@ -273,6 +290,7 @@ fn create(
         origin: if context.known { Origin::Ours } else { Origin::Stray },
         is_stopped: false,
         evictions: 0,
+        healing: None,
         handle,
     });
     Leased { lease: resource.facts(&id), endpoint: None }
@@ -424,6 +442,7 @@ impl Provider for SimProvider {
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         let session = start.session.get();
         let kind = CommandKind::StartBootstrap;
+        let healing = self.healing(&start.request);
         let work = self.effect(
             ctx,
             kind,
@@ -435,8 +454,9 @@ impl Provider for SimProvider {
                 // Do not restart a session that is running or has ended.
                 if resource.session.is_none_or(|known| known < session) {
                     (resource.session, resource.exit) = (Some(session), None);
+                    resource.healing = healing;
                 }
-                Ok(handle(resource.session.unwrap_or(session)))
+                Ok(resource.workload_handle(resource.session.unwrap_or(session)))
             },
         );
         sink(SessionObservation { seq: 1, stage: SessionStage::Created, line: None });

@@ -55,11 +55,27 @@ pub(crate) struct Resource {
     pub(crate) is_stopped: bool,
     /// How often its cluster has replaced its workload.
     pub(crate) evictions: u32,
+    /// Set if a cluster restarts and probes its workload.
+    pub(crate) healing: Option<Healing>,
     /// The facts that the provider reports with the lease: its host and its price.
     pub(crate) handle: ProviderMetadata,
 }
 
+/// The terms that a cluster was given at the start of a workload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Healing {
+    pub(crate) has_wrong_probe: bool,
+    /// False if a defect hides the healing from the driver.
+    pub(crate) is_reported: bool,
+}
+
 impl Resource {
+    /// The metadata of its workload in `session`.
+    pub(crate) fn workload_handle(&self, session: u64) -> ProviderMetadata {
+        let is_reported = self.healing.is_some_and(|healing| healing.is_reported);
+        handle(session).with_mark(ProviderMetadata::SELF_HEALING, is_reported)
+    }
+
     pub(crate) fn workload(&self) -> WorkloadState {
         match (self.session, &self.exit) {
             _ if self.is_stopped => WorkloadState::Unknown,
@@ -69,10 +85,12 @@ impl Resource {
             }
             (Some(session), None) if self.evictions > 0 => {
                 let pod = format!("pod-{}", self.evictions);
-                let workload = handle(session).with_mark(&pod, true).with_host_restarts(0);
-                WorkloadState::Running { workload }
+                let workload = self.workload_handle(session).with_mark(&pod, true);
+                WorkloadState::Running { workload: workload.with_host_restarts(0) }
             }
-            (Some(session), None) => WorkloadState::Running { workload: handle(session) },
+            (Some(session), None) => {
+                WorkloadState::Running { workload: self.workload_handle(session) }
+            }
         }
     }
 

@@ -139,3 +139,9 @@ fn defects_of_a_cluster_are_found() {
 fn a_sweep_that_is_not_held_is_found() {
     assert_found("rent-undeclared", Script::generate(21));
 }
+
+#[test]
+fn unreported_healing_is_found() {
+    let story = include_str!("stories/workload-exits-during-a-lost-stop.story");
+    assert_found("healing-unreported", Script::read(story).unwrap());
+}

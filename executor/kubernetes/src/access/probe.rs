@@ -90,7 +90,7 @@ async fn verdict(
 ) -> Result<ProbeAnswer, String> {
     if call.kind != ProbeKind::Readiness {
         let has_started =
-            |pod: &Pod| pod.container(names::NODE).is_some_and(|it| it.started == Some(true));
+            |pod: &Pod| pod.container(names::NODE).is_some_and(|node| node.started == Some(true));
         if pod.is_none_or(|pod| pod.heals() && (pod.is_deleted() || !has_started(pod))) {
             return Err("Kubernetes is replacing its Pod".to_owned());
         }

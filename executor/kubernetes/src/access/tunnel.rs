@@ -27,7 +27,8 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let found: Option<Pod> =
         cluster.api.get(PODS, pod_name(&node.lease)).await.map_err(io::Error::other)?;
-    let (run, pod) = (node.request.run, found.ok_or(io::ErrorKind::NotFound)?.metadata);
+    let run = node.request.run;
+    let pod = found.ok_or(io::ErrorKind::NotFound)?.metadata;
 
     // The listener ends with this call.
     let forwards = super::forward::Forwards::default();

@@ -1,6 +1,6 @@
 //! The fields that the provider reads from objects. A whole Pod takes about ten times the memory.
 
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -14,8 +14,15 @@ pub(crate) struct Meta {
     pub(crate) deletion_timestamp: Option<String>,
     pub(crate) labels: Labels,
     pub(crate) annotations: Annotations,
+    pub(crate) owner_references: Box<[Owner]>,
     /// In a list, the token for the next page.
     pub(crate) r#continue: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Owner {
+    pub(crate) controller: bool,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -67,6 +74,13 @@ pub(crate) struct Annotations {
 pub(crate) struct Object {
     pub(crate) metadata: Meta,
     pub(crate) spec: Spec,
+    pub(crate) data: LeaseData,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+pub(crate) struct LeaseData {
+    /// The spec of its set, which a start stores before it creates anything.
+    pub(crate) statefulset: Option<IgnoredAny>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

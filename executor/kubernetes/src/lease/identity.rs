@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use executor_kit::{fence_file::check_fence, template::port_names};
+use executor_kit::{dns_label, fence_file::check_fence, template::port_names};
 use executor_plugin::{EffectContext, INDIRECT_PORTS};
 use reconciler_model::{
     desired::{GroupKind, NodeSpec},
@@ -40,6 +40,9 @@ pub(crate) struct Identity {
     /// True if the Pod has a name that a set can adopt. Jobs and the leases of 0.1.4 have none.
     #[serde(default)]
     pub(crate) may_heal: bool,
+    /// The full name of each slot whose short name leads to another run.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) full_names: BTreeMap<String, String>,
 }
 
 impl Identity {
@@ -67,15 +70,19 @@ impl Identity {
             endpoint: Endpoint { host: host.into(), ports: Arc::new(ports(spec)?) },
             is_checked: own.healthcheck.is_some_and(|it| !it.test.is_empty() && !it.is_off()),
             may_heal: cluster.shape().is_some_and(|shape| {
-                shape.group(&request.slot.group).is_some_and(|it| it.policy.kind != GroupKind::Job)
+                shape
+                    .group(&request.slot.group)
+                    .is_some_and(|group| group.policy.kind != GroupKind::Job)
             }),
+            full_names: BTreeMap::new(),
         })
     }
 
     /// The identity of a lease, a Pod or a set. A copy has another name, and so has none.
     pub(crate) fn of(object: &Meta) -> Option<Self> {
         let identity: Self = serde_json::from_str(&object.annotations.lease).ok()?;
-        let (name, pod) = (identity.name(), identity.pod());
+        let name = identity.name();
+        let pod = identity.pod();
         let is_its_own = object.name == name
             || object.name == pod
             || object.name == names::helper(&name)
@@ -123,6 +130,10 @@ impl Identity {
         if self.is_checked || self.may_heal {
             handle.insert(ProviderMetadata::HEALTH_CHECKED.to_owned(), "true".to_owned());
         }
+        for (slot, name) in &self.full_names {
+            handle.insert(dns_label::full_name_key(slot), name.clone());
+        }
+
         LeaseFacts {
             id: LeaseId::new(&self.name()),
             fence: self.fence,

@@ -26,7 +26,7 @@ use crate::{
     context::Cluster,
     names,
     pod::state::{Run, with_cause},
-    set::{form, lifecycle as set},
+    set::lifecycle as set,
     workload::hook,
 };
 
@@ -89,7 +89,7 @@ async fn active_sets(
     leases: &[Object],
 ) -> Result<BTreeSet<String>, ApiError> {
     let mut names = BTreeSet::new();
-    if !leases.iter().any(|lease| Identity::of(&lease.metadata).is_some_and(|it| it.may_heal)) {
+    if !leases.iter().any(|lease| Identity::of(&lease.metadata).is_some_and(|node| node.may_heal)) {
         return Ok(names);
     }
 
@@ -112,7 +112,8 @@ pub(crate) async fn inspect(
 
     // A Pod may outlive its lease, which knew its name.
     let known = lease.as_ref().and_then(|lease| Identity::of(&lease.metadata));
-    let pod_name = known.map_or_else(|| format!("{}-0", names::set(slot, attempt)), |it| it.pod());
+    let pod_name =
+        known.map_or_else(|| format!("{}-0", names::set(slot, attempt)), |node| node.pod());
     let mut pod: Option<Pod> = cluster.api.get(PODS, &pod_name).await?;
     if lease.is_none() && pod.is_none() {
         pod = cluster.api.get(PODS, &name).await?;
@@ -126,7 +127,9 @@ pub(crate) async fn inspect(
         return Ok(Inspection::Unknown { why });
     };
 
-    let has_set = pod.as_ref().is_none_or(Pod::is_between_machines)
+    let may_have_set = lease.as_ref().is_none_or(|lease| lease.data.statefulset.is_some());
+    let has_set = may_have_set
+        && pod.as_ref().is_none_or(Pod::is_between_machines)
         && set::find(cluster, &pod_name).await?.is_some_and(|set| set.is_active());
     let mut workload = workload(cluster, pod.as_ref(), has_set);
     if let WorkloadState::Exited { tail, .. } = &mut workload {
@@ -172,41 +175,18 @@ fn workload(cluster: &Cluster, pod: Option<&Pod>, has_set: bool) -> WorkloadStat
     }
 }
 
-/// Warns of Pods that wait for a node or an image, whose node is silent, or whose probes are outdated.
+/// Warns of Pods that wait for a node or an image, or whose node is silent.
 pub(crate) async fn warnings(cluster: &Cluster, run: Uuid) -> Option<Vec<Warning>> {
     let cache = cluster.pods(run);
     cache.listed().await.ok()?;
 
-    let shape = cluster.shape();
-    let mut wanted = BTreeMap::new();
-    if let Some(shape) = &shape {
-        for group in shape.groups() {
-            wanted.insert(&group.group, (group.revision, form::terms(shape, group)));
-        }
-    }
-
     let mut warnings = Vec::new();
-    for pod in cache.matching(|pod| pod.heals() || pod.trouble().is_some()) {
+    for pod in cache.matching(|pod| pod.trouble().is_some()) {
         let Some(identity) = Identity::of(&pod.metadata) else { continue };
-        let (lease, group) = (identity.lease().id, &identity.slot.group);
-        let is_outdated = wanted.get(group).is_some_and(|(revision, terms)| {
-            !identity.revision.is_other_than(*revision)
-                && terms.as_ref() != Some(&pod.metadata.annotations.healing)
-        });
+        let lease = identity.lease().id;
 
-        let (kind, reason) = match pod.trouble() {
-            Some(trouble) => (DriftKind::Unhealthy, Redacted::new(&trouble).to_string()),
-            None if is_outdated => (
-                DriftKind::Policy,
-                format!(
-                    "Kubernetes restarts and probes its Pods by the earlier policy; run `levelhead \
-                     restart --rolling {group}`"
-                ),
-            ),
-            None => continue,
-        };
-        let mut warning = Warning::new(identity.slot, lease, kind);
-        warning.reason = reason;
+        let mut warning = Warning::new(identity.slot, lease, DriftKind::Unhealthy);
+        warning.reason = Redacted::new(&pod.trouble().unwrap_or_default()).to_string();
         "a running pod".clone_into(&mut warning.expected);
         warning.found = format!("pod {}", pod.metadata.name);
         warnings.push(warning);

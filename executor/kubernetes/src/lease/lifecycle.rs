@@ -9,7 +9,7 @@ use reconciler_model::{
 };
 use serde_json::{Value, json};
 
-use super::identity::{Identity, pod_name};
+use super::identity::{Identity, pod_name, subdomain};
 use crate::{
     api::{
         client::LEASES,
@@ -61,12 +61,17 @@ pub(crate) async fn create(
     cluster.admit(ctx.fence)?;
     let mut wanted = Identity::new(cluster, request, ctx.fence)?;
 
-    // The Pods of a set are found only through the Service of their slot.
-    if !request.spec.network_attachments().is_empty()
-        && Form::of(cluster, &wanted, request).await?.is_some()
-    {
-        let slot = names::label(&request.slot.to_string());
-        wanted.endpoint.host = format!("{slot}.{}.svc", cluster.api.target.namespace).into();
+    if let Some(network) = subdomain(cluster, &request.spec)? {
+        // The Pods of a set are found only through the Service of their slot.
+        if Form::of(cluster, &wanted, request).await?.is_some() {
+            let slot = names::label(&request.slot.to_string());
+            wanted.endpoint.host = format!("{slot}.{}.svc", cluster.api.target.namespace).into();
+        }
+
+        // A slot without its own Service has a bare Pod, which the network's Service names.
+        for slot in &cluster.groups.update(cluster).await?.slots {
+            wanted.full_names.insert(slot.clone(), format!("{slot}.{network}"));
+        }
     }
 
     let object = json!({"metadata": wanted.metadata(cluster, &wanted.name())});

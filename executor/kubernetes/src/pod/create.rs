@@ -15,7 +15,8 @@ pub(crate) async fn create(cluster: &Cluster, mut pod: Value) -> Result<Pod, Api
 
 /// Keeps a name such as `db` from leading to the database of another run.
 pub(crate) async fn hide_other_runs(cluster: &Cluster, pod: &mut Value) -> Result<(), ApiError> {
-    let taken = cluster.groups.update(cluster).await?.taken.clone();
+    let conflicts = cluster.groups.update(cluster).await?;
+    let taken: Vec<_> = conflicts.groups.iter().chain(&conflicts.slots).collect();
     if !taken.is_empty()
         && let Some(aliases) = pod["spec"]["hostAliases"].as_array_mut()
     {

@@ -48,9 +48,11 @@ fn merge_list(into: &mut Value, given: &Value, key: &str, combine: fn(&mut Value
 }
 
 fn merge(into: &mut Value, from: &Value) {
-    match from.as_object().filter(|_| into.is_object()) {
-        Some(table) => table.iter().for_each(|(key, value)| merge(&mut into[key], value)),
-        None => replace(into, from),
+    match from.as_object() {
+        Some(table) if into.is_object() => {
+            table.iter().for_each(|(key, value)| merge(&mut into[key], value));
+        }
+        Some(_) | None => replace(into, from),
     }
 }
 

@@ -33,6 +33,7 @@ pub(crate) async fn remove_named(
     grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
     let mut stopped = Stopped::Gracefully;
+    let mut is_retired = false;
 
     // Until it is gone, a set may create the Pod again.
     loop {
@@ -41,9 +42,10 @@ pub(crate) async fn remove_named(
             if !pod.heals() {
                 return Ok(stopped);
             }
-        } else if !set::retire(cluster, ctx, name).await? {
+        } else if is_retired || !set::retire(cluster, ctx, name).await? {
             return Ok(stopped);
         }
+        is_retired = true;
     }
 }
 

@@ -76,7 +76,7 @@ impl Pod {
             return None;
         }
 
-        let why = self.condition("Ready", "False").map_or("it is starting", |it| &it.message);
+        let why = self.condition("Ready", "False").map_or("it is starting", |ready| &ready.message);
         Some(format!("Kubernetes does not count its Pod as ready: {why}"))
     }
 
@@ -98,14 +98,14 @@ impl Pod {
             return Run::Ended { status: ExitStatus::Unknown, cause: self.disruption() };
         }
 
-        let runs = self.container(container).is_some_and(|it| it.state.running.is_some());
+        let runs = self.container(container).is_some_and(|status| status.state.running.is_some());
         if runs { Run::Running } else { Run::Waiting }
     }
 
     /// The state of a cached Pod's workload. It has also ended if the kubelet has restarted it under
     /// this driver's watch, or if a set has made a Pod that cannot start.
     pub(crate) fn outcome(&self) -> Run {
-        let last = self.container(names::NODE).and_then(|it| it.last_state.terminated.as_ref());
+        let last = self.container(names::NODE).and_then(|node| node.last_state.terminated.as_ref());
         match (self.run(names::NODE), last, self.blocked(names::NODE)) {
             (Run::Running, Some(end), _) if self.restarts() > self.earlier_restarts => {
                 self.ended(end)

@@ -84,8 +84,6 @@ impl Defects {
             if checked.shape.replace(Arc::clone(shape)).is_none_or(|old| !Arc::ptr_eq(&old, shape))
             {
                 checked.clean_at = None;
-                // A Pod may now have outdated probes.
-                cluster.cache.troubles_changed().notify_one();
             }
             checked.repaired_at
         };
@@ -117,7 +115,7 @@ impl Defects {
             if cluster.pods(shape.uuid).any(serves)
                 && endpoints::ready(cluster, shape.uuid, name)
                     .await?
-                    .is_some_and(|it| it.is_empty())
+                    .is_some_and(|ready| ready.is_empty())
             {
                 lacking.push(name.clone());
             }

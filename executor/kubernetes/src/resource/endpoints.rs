@@ -28,6 +28,8 @@ pub(crate) async fn ready(
     let endpoints = slices.iter().filter_map(|slice| slice["endpoints"].as_array()).flatten();
     let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true);
     let mut uids = BTreeSet::new();
-    uids.extend(ready.filter_map(|it| it["targetRef"]["uid"].as_str()).map(str::to_owned));
+    for endpoint in ready {
+        uids.extend(endpoint["targetRef"]["uid"].as_str().map(str::to_owned));
+    }
     Ok(Some(uids))
 }

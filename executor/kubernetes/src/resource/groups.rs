@@ -50,8 +50,10 @@ struct Wanted {
 /// The names that the run's Pods cannot rely on.
 #[derive(Default)]
 pub(crate) struct Conflicts {
-    /// The names of groups and slots that lead to another run.
-    pub(crate) taken: Vec<String>,
+    /// The names of groups that lead to another run.
+    pub(crate) groups: Vec<String>,
+    /// The same for slots.
+    pub(crate) slots: Vec<String>,
     /// The wanted objects that the run does not have.
     pub(crate) unavailable: BTreeSet<String>,
 }
@@ -154,7 +156,8 @@ async fn apply_names(
     shape: &ClusterShape,
     wanted: &Wanted,
 ) -> Result<Conflicts, ApiError> {
-    let (run, found) = (shape.uuid.to_string(), list(cluster, SERVICES).await?);
+    let run = shape.uuid.to_string();
+    let found = list(cluster, SERVICES).await?;
     let mut specs = wanted.services.clone();
     let mut conflicts = Conflicts::default();
 
@@ -182,8 +185,9 @@ async fn apply_names(
     let is_of_another_run =
         |name: &String| found.get(name).is_some_and(|(it, _)| it.labels.run != run);
     let slots = cluster.groups_of(shape).flat_map(|group| slot_names(&group.group, group.count));
-    conflicts.taken =
-        wanted.services.keys().cloned().chain(slots).filter(is_of_another_run).collect();
+    conflicts.slots = slots.filter(is_of_another_run).collect();
+    conflicts.groups =
+        wanted.services.keys().filter(|name| is_of_another_run(name)).cloned().collect();
     Ok(conflicts)
 }
 

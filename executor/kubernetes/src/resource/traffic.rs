@@ -92,7 +92,8 @@ impl Traffic {
             self.label(cluster, pod, true).await?;
         }
 
-        let (uid, unready) = (&pod.metadata.uid, pod.unready());
+        let uid = &pod.metadata.uid;
+        let unready = pod.unready();
         if unready.is_some() || locked(&self.reached).contains(uid) {
             return Ok(unready);
         }

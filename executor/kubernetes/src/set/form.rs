@@ -22,6 +22,8 @@ use crate::{
 /// The kubelet gives up this many seconds after a driver does, which can say why the probe fails.
 const DRIVER_FIRST: u64 = 10;
 
+const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+
 /// The form of a Pod that Kubernetes heals.
 pub(crate) struct Form {
     shape: Arc<ClusterShape>,
@@ -36,18 +38,6 @@ pub(crate) struct Support {
     pub(crate) has_hostname_override: bool,
 }
 
-/// A digest of the probes that a new Pod of `group` gives its kubelet. `None` for a bare Pod.
-pub(crate) fn terms(shape: &ClusterShape, group: &RunNodeGroupSpec) -> Option<String> {
-    if shape.needs_driver(group).is_some() {
-        return None;
-    }
-
-    let options =
-        ProbeKind::ALL.map(|kind| shape.probe_options(&group.group, group.revision, kind));
-    let probes = json!([group.policy.probes, options]);
-    Some(format!("{:.16}", names::digest(&probes.to_string())))
-}
-
 impl Form {
     /// `None` if the node of `request` must be a bare Pod.
     pub(crate) async fn of(
@@ -55,12 +45,12 @@ impl Form {
         identity: &Identity,
         request: &NodeRequest,
     ) -> Result<Option<Self>, ApiError> {
-        let shape = cluster.shape();
-        let Some(shape) = shape.filter(|_| identity.may_heal) else { return Ok(None) };
+        let Some(shape) = cluster.shape() else { return Ok(None) };
         let Some(group) = shape.group(&request.slot.group) else { return Ok(None) };
 
         // The shape lacks the probes of a revision that is being replaced.
-        if group.revision != request.revision || shape.needs_driver(group).is_some() {
+        let is_outdated = group.revision != request.revision;
+        if is_outdated || !identity.may_heal || shape.needs_driver(group).is_some() {
             return Ok(None);
         }
 
@@ -82,8 +72,10 @@ impl Form {
 
     /// Turns a bare `pod` into one that a set can adopt. What `kubernetes.spec` has set stays.
     pub(crate) fn apply(&self, pod: &mut Value, values: &Values<'_>) -> Result<(), EffectFailure> {
+        // A set would otherwise rewrite the Pod to add its name.
+        pod["metadata"]["labels"][POD_NAME] = pod["metadata"]["name"].clone();
         pod["metadata"]["labels"][names::SERVING] = "true".into();
-        pod["metadata"]["annotations"][names::HEALING] = json!(terms(&self.shape, &self.group));
+        pod["metadata"]["annotations"][names::HEALING] = "true".into();
 
         let spec = &mut pod["spec"];
         spec["restartPolicy"] = "Always".into();
@@ -111,7 +103,8 @@ impl Form {
 
     /// The spec of the set whose Pods are like `pod`.
     pub(crate) fn set_spec(&self, pod: &Value) -> Value {
-        let (metadata, mut spec) = (&pod["metadata"], pod["spec"].clone());
+        let metadata = &pod["metadata"];
+        let mut spec = pod["spec"].clone();
 
         // A set names the host after the Pod. Before Kubernetes 1.35, only the variable keeps the slot.
         let hostname = spec["hostname"].take();

@@ -65,8 +65,17 @@ pub(crate) async fn hand_over(
     let release = json!({"metadata": {"ownerReferences": [owner]}});
     cluster.api.patch(PODS, "", &pod.metadata, release).await?;
 
+    Ok(create(cluster, &lease, name, &spec).await?)
+}
+
+pub(super) async fn create(
+    cluster: &Cluster,
+    lease: &Lease,
+    name: &str,
+    spec: &Value,
+) -> Result<(), ApiError> {
     let set = json!({"metadata": lease.metadata(cluster, name), "spec": spec});
-    Ok(cluster.api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)?)
+    cluster.api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)
 }
 
 /// The set that the Pod `pod` may have. Credentials that may not read sets create only bare Pods.
@@ -84,6 +93,7 @@ pub(crate) async fn retire(
     ctx: &EffectContext,
     pod: &str,
 ) -> Result<bool, EffectFailure> {
+    cluster.sets.await_repair().await;
     let Some(mut set) = find(cluster, pod).await? else { return Ok(false) };
     Identity::owned(ctx, &set.metadata)?;
 

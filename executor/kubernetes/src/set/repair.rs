@@ -1,4 +1,4 @@
-//! Finds out whether the run can have sets, and undoes edits of them.
+//! Finds out whether the run can have sets, and undoes edits and deletions of them.
 
 use std::{
     collections::BTreeMap,
@@ -12,12 +12,13 @@ use tokio::sync::Mutex;
 use super::{form::Support, lifecycle};
 use crate::{
     api::{
-        client::STATEFUL_SETS,
+        client::{LEASES, PODS, STATEFUL_SETS},
         error::ApiError,
-        objects::{Pod, Set},
+        objects::{Object, Pod, Set},
     },
     context::Cluster,
-    lease::identity::Identity,
+    lease::{identity::Identity, lifecycle::Lease},
+    names,
     platform::rights,
 };
 
@@ -51,6 +52,11 @@ impl Sets {
         Ok(support)
     }
 
+    /// A stop deletes the Pod, calls this, and then looks for the set. So no repair can revive its node.
+    pub(super) async fn await_repair(&self) {
+        drop(self.repaired.lock().await);
+    }
+
     /// Writes our fields of each set that was edited again. It keeps those that others have added.
     pub(crate) async fn repair(&self, cluster: &Cluster, run: Uuid) -> Result<(), ApiError> {
         if !cluster.pods(run).any(Pod::heals) {
@@ -75,6 +81,32 @@ impl Sets {
             let set: Set = cluster.api.patched(STATEFUL_SETS, "", metadata, patch).await?;
             repaired.insert(set.metadata.uid, set.metadata.generation);
         }
+
+        for pod in cluster.pods(run).matching(lacks_controller) {
+            let name = names::set_of(&pod.metadata.name).unwrap_or_default();
+            if sets.iter().all(|set| set.metadata.name != name) {
+                restore(cluster, &pod.metadata.name, name).await?;
+            }
+        }
         Ok(())
     }
+}
+
+/// True for a Pod that has outlived its set. Until its handover, the lease is its controller.
+fn lacks_controller(pod: &Pod) -> bool {
+    let owners = &pod.metadata.owner_references;
+    pod.heals() && !pod.is_deleted() && owners.iter().all(|owner| !owner.controller)
+}
+
+/// Creates the set `name` again, if the API server still shows that `pod` needs it.
+async fn restore(cluster: &Cluster, pod: &str, name: &str) -> Result<(), ApiError> {
+    let pod = cluster.api.get::<Pod>(PODS, pod).await?.filter(lacks_controller);
+    let Some(identity) = pod.and_then(|pod| Identity::of(&pod.metadata)) else { return Ok(()) };
+    let Some(spec) = lifecycle::stored(cluster, &identity.name()).await? else { return Ok(()) };
+    let Some(lease) = cluster.api.get::<Object>(LEASES, &identity.name()).await? else {
+        return Ok(());
+    };
+
+    tracing::warn!(name, "restoring a StatefulSet that was deleted");
+    lifecycle::create(cluster, &Lease { object: lease.metadata, identity }, name, &spec).await
 }

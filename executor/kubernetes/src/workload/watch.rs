@@ -28,8 +28,9 @@ const RECHECK: Duration = Duration::from_secs(2);
 pub(crate) async fn exit(cluster: Arc<Cluster>, run: Uuid, mut pod: Meta) -> Exit {
     loop {
         let last = until(&cluster, run, &pod, |pod| pod.is_deleted() || has_ended(pod)).await;
-        let is_moving =
-            last.as_deref().is_none_or(|it| it.disruption().is_some() && it.is_between_machines());
+        let is_moving = last
+            .as_deref()
+            .is_none_or(|pod| pod.disruption().is_some() && pod.is_between_machines());
 
         // A driver has this future for each node, so the larger rest is allocated only when needed.
         let exit = Box::pin(finish(&cluster, run, &pod, last)).await;
@@ -62,7 +63,8 @@ async fn successor(cluster: &Cluster, run: Uuid, pod: &Meta) -> Option<String> {
 /// Has the kubelet end the containers that outlast a job, such as an injected proxy.
 pub(crate) async fn end_sidecars(cluster: &Cluster, pod: &Pod) {
     let is_done = matches!(pod.run(names::NODE), Run::Ended { status: ExitStatus::Code(0), .. });
-    let has_others = pod.status.container_statuses.iter().any(|it| it.state.running.is_some());
+    let has_others =
+        pod.status.container_statuses.iter().any(|other| other.state.running.is_some());
     if !is_done || !has_others || pod.heals() || !pod.metadata.annotations.finished.is_empty() {
         return;
     }
@@ -94,8 +96,8 @@ async fn finish(cluster: &Cluster, run: Uuid, pod: &Meta, mut last: Option<Arc<P
     }
 
     let has_restarted =
-        last.as_ref().is_some_and(|it| it.run(names::NODE) == Run::Running && has_ended(it));
-    let (status, cause) = match last.as_ref().map(|it| it.outcome()) {
+        last.as_ref().is_some_and(|pod| pod.run(names::NODE) == Run::Running && has_ended(pod));
+    let (status, cause) = match last.as_ref().map(|pod| pod.outcome()) {
         Some(Run::Ended { status, cause }) => (status, cause),
         Some(Run::Running | Run::Waiting) | None => {
             let cause = last.and_then(|it| it.disruption());

@@ -12,7 +12,7 @@ use reconciler_model::{
     desired::{NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass, NodeRequest},
     id::{LogicalNodeId, ResourceId},
-    observed::NodeRecord,
+    observed::{LeaseFacts, NodeRecord},
 };
 
 use super::{
@@ -120,20 +120,21 @@ impl View {
 
 /// The name by which the node of `from` finds a neighbour. A Pod's must be a DNS label.
 pub(super) fn name_of(view: &View, from: &NodeRequest, slot: &LogicalNodeId) -> String {
-    if is_pod(view, from) {
-        dns_label::of(&slot.to_string(), dns_label::MAX)
-    } else {
-        slot.to_string()
-    }
+    let Some(lease) = pod_lease(view, from) else { return slot.to_string() };
+
+    let label = dns_label::of(&slot.to_string(), dns_label::MAX);
+    lease.handle.get(&dns_label::full_name_key(&label)).map_or(label, str::to_owned)
 }
 
-fn is_pod(view: &View, request: &NodeRequest) -> bool {
+/// If the node of `request` is a Pod: its lease, or until it has one, that of its predecessor.
+fn pod_lease<'a>(view: &'a View, request: &NodeRequest) -> Option<&'a LeaseFacts> {
     let attempts =
         view.observed.record(&request.slot).into_iter().flat_map(|record| record.attempts());
-    let mut leases = attempts
-        .filter(|node| node.spec.provider == request.spec.provider)
-        .filter_map(|node| node.stage.lease());
-    leases.any(|lease| lease.handle.get(INDIRECT_PORTS).is_some())
+    let node = attempts
+        .filter(|node| node.spec.provider == request.spec.provider && node.stage.lease().is_some())
+        .max_by_key(|node| node.attempt == request.attempt)?;
+
+    node.stage.lease().filter(|lease| lease.handle.get(INDIRECT_PORTS).is_some())
 }
 
 /// The slots of `group` that should run.
@@ -183,7 +184,7 @@ impl Addresses<'_> {
         let native = if is_leaving { None } else { native };
         // A service that moves with this Pod is about to get its address in the cluster.
         if native.is_none()
-            && is_pod(self.view, self.request)
+            && pod_lease(self.view, self.request).is_some()
             && served.is_some_and(|group| group.spec.provider == self.request.spec.provider)
         {
             let later =

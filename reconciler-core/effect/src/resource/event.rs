@@ -3,7 +3,7 @@
 use alloc::{format, string::String};
 
 use super::record::{ResourceAction, ResourceRecord, ResourceState};
-use crate::id::ResourceId;
+use crate::id::{ResourceId, ResourceKind};
 
 /// A transition of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +26,11 @@ impl ResourceEvent {
         let is_lost = after.state == ResourceState::Lost && before.state != after.state;
         let text = match failure {
             Some(failure) => format!("failed: {}", failure.message),
-            None if is_lost => "gone, although Levelhead did not remove it".into(),
+            None if is_lost && after.id.kind == ResourceKind::Volume => {
+                "gone, although Levelhead did not remove it".into()
+            }
+            // An inspection does not find a service or a network that somebody has edited.
+            None if is_lost => "removed or edited outside Levelhead".into(),
             None => progress(before, after)?,
         };
         Some(Self { id: after.id.clone(), text, is_failure: failure.is_some() || is_lost })

@@ -1,7 +1,7 @@
 //! Derives a node's readiness and liveness from its probes, and schedules them.
 
 use crate::{
-    desired::{JoinMode, Probe, ProbeKind, Probes},
+    desired::{JoinMode, Probe, ProbeKind},
     limits,
     record::{
         ProviderMetadata,
@@ -21,16 +21,10 @@ impl NodeRecord {
         !probe.is_engine_health() || checked().is_some()
     }
 
-    /// True if the node is not ready, and its cluster would go on running other probes than `probes`.
-    /// It would then stay unready after the user has corrected a probe.
-    #[doc(hidden)]
-    pub fn is_stuck_without(&self, probes: &Probes) -> bool {
-        self.self_healing_workload().is_some() && !self.is_ready() && self.policy.probes != *probes
-    }
-
     /// The node's workload, if its cluster restarts and probes it.
     pub(crate) fn self_healing_workload(&self) -> Option<&ProviderMetadata> {
-        self.stage.workload().filter(|it| it.get(ProviderMetadata::SELF_HEALING).is_some())
+        let workload = self.stage.workload()?;
+        workload.get(ProviderMetadata::SELF_HEALING).and(Some(workload))
     }
 
     /// Whether a probe of `kind` is declared and applies to this node.

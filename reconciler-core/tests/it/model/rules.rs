@@ -142,9 +142,6 @@ impl GroupView<'_> {
                     policy.probes = record.policy.probes.clone();
                     policy.hooks = record.policy.hooks.clone();
                 }
-                if record.is_stuck_without(&policy.probes) {
-                    return Some(act(Rule::BeginDelete(DeleteReason::Replaced)));
-                }
                 (*record.policy != policy).then(|| act(Rule::Retune))
             }
         }

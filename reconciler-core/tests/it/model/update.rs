@@ -279,7 +279,7 @@ fn beside_to_go(record: &NodeRecord, wanted: Option<&RunNodeGroupSpec>) -> Optio
     if is_in(record, &[StageName::Failed]) {
         return go(DeleteReason::Failed);
     }
-    if record.revision != wanted.revision || record.is_stuck_without(&wanted.policy.probes) {
+    if record.revision != wanted.revision {
         return go(DeleteReason::Replaced);
     }
     (record.policy != wanted.policy).then(|| act(Rule::Retune))

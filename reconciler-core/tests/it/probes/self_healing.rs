@@ -1,20 +1,14 @@
-//! Workloads that their cluster restarts, and probes as it did at their start.
-
-use std::sync::Arc;
+//! Workloads that their cluster restarts.
 
 use reconciler_core::{
-    desired::{ClusterShape, Probe, ProbeKind},
+    desired::ClusterShape,
     effect::{CommandKind, ExitStatus, WorkloadState},
-    observed::{DeleteReason, NodeRecord, NodeStage, ProviderMetadata, StageName},
-    reconcile::{Rule, reconcile},
+    observed::{NodeRecord, NodeStage, ProviderMetadata, StageName},
     redact::Redacted,
 };
 
-use super::results::{answer, probe, probed, web};
-use crate::{
-    model::agrees,
-    support::builders::{T0, ambiguity, at, in_stage, inspected, of, present, stage, state},
-};
+use super::results::{probed, web};
+use crate::support::builders::{T0, ambiguity, at, in_stage, inspected, of, present, stage, state};
 
 fn pod(uid: &str) -> ProviderMetadata {
     ProviderMetadata::default().with_mark(ProviderMetadata::SELF_HEALING, true).with_mark(uid, true)
@@ -26,30 +20,6 @@ fn running(shape: &ClusterShape, workload: ProviderMetadata) -> NodeRecord {
         member.workload = workload;
     }
     record
-}
-
-#[test]
-fn only_an_unready_one_is_replaced_for_another_probe() {
-    let mut policy = probed(&[ProbeKind::Readiness]);
-    let before = web(1, &policy);
-    policy.probes.readiness = Some(Arc::new(Probe { failures: 9, ..probe() }));
-    let after = web(1, &policy);
-
-    for (workload, is_ready, expected) in [
-        (pod("a"), false, Rule::BeginDelete(DeleteReason::Replaced)),
-        (pod("a"), true, Rule::Retune),
-        (ProviderMetadata::default(), false, Rule::Retune),
-    ] {
-        let mut state = state([running(&before, workload)]);
-        while is_ready && !of(&state, "web-0").is_ready() {
-            let passed = reconciler_core::observed::ProbeAnswer::Passed;
-            let _verdict = answer(&mut state, "web-0", ProbeKind::Readiness, passed, at(1));
-        }
-
-        let plan = reconcile(&state, &after, at(2));
-        agrees(&state, &after, at(2), &plan);
-        assert_eq!(plan.reasons[0].1.rung, expected);
-    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! End-to-end tests against a real Docker Engine.
 
-mod agent;
+pub(crate) mod agent;
 mod backups;
 pub(crate) mod builds;
 mod containers;

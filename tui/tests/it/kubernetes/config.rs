@@ -59,6 +59,15 @@ fn validate_names_the_groups_that_stay_on_bare_pods() {
     assert!(!warnings(of_init).contains("bare Pods"));
 }
 
+#[test]
+fn the_databases_of_init_are_valid_and_heal() {
+    let world = world(&format!("[group.web]\n{POD}\n"));
+    world.expect(0, &["init", "--with", "postgres", "--with", "mariadb", "--with", "redis"]);
+
+    let done = world.expect(0, &["validate", "FILE"]);
+    assert!(done.out.contains("groups: 4") && done.err.is_empty(), "{done:?}");
+}
+
 /// A run whose kubeconfig names `server`.
 fn world_at(server: SocketAddr, rest: &str) -> World {
     let world = world(&format!("kubeconfig = 'kubeconfig'\n{rest}"));

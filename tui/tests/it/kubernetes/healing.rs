@@ -5,7 +5,10 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::support::{Cluster, POD, fetch, in_cluster, until_shown, world, write};
-use crate::support::world::{until, until_true};
+use crate::{
+    docker::agent::static_binary,
+    support::world::{until, until_true},
+};
 
 /// A web server that exits with 3 once `/tmp/crash` exists.
 fn site(page: &str, keys: &str) -> String {
@@ -95,6 +98,14 @@ fn a_node_heals_without_a_driver_which_later_counts_the_restarts() {
         until_shown(&world, &["logs", "web-0", "--previous"], "last words");
         world.until_state("converged");
 
+        // The old Pod keeps its probes, and so serves while a wrong one is rolled back.
+        let serving = cluster.pod("web-0")["metadata"]["uid"].clone();
+        let wrong = "policy.probes.liveness = { http = '/typo', interval = '1s' }";
+        write(&world, &site("blue", &format!("{READINESS}\n{wrong}")));
+        world.expect(72, &["up", "--yes"]);
+        until_true("the new Pod is gone", || cluster.objects("pods").len() == 1);
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], serving);
+
         write(&world, &site("green; touch /tmp/crash; echo", READINESS));
         world.expect(72, &["up", "--yes"]);
         assert_eq!(fetch(&address).as_deref(), Some("blue"));
@@ -148,6 +159,15 @@ fn edits_of_our_fields_are_undone_and_those_of_others_stay() {
         assert_eq!(until("the site serves", || fetch(&service(cluster))), "blue");
         assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod);
 
+        cluster.kubectl(r#"patch service it-web -p {"spec":{"selector":{"app":"other"}}}"#);
+        world.expect(0, &["up", "--yes"]);
+        assert!(!specs().contains("\"other"));
+
+        cluster.kubectl(&format!("delete {set}"));
+        until_true("the set is back", || cluster.objects("statefulsets").len() == 1);
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod);
+        evict(cluster);
+
         cluster.kubectl("delete serviceaccount levelhead");
         until_shown(&world, &["status"], "is incomplete: the cluster rejects the credentials");
         cluster.kubectl("create serviceaccount levelhead");
@@ -193,10 +213,59 @@ fn a_pod_is_ready_with_its_gate_its_corrected_probe_and_the_clusters_secret() {
         world.until_state("converged");
         assert_eq!(until("the site serves", || fetch(&service(cluster))), "blue");
 
-        write(&world, &file("/index.html"));
-        world.expect(0, &["up", "--yes"]);
-        until_shown(&world, &["status"], "levelhead restart --rolling web");
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
+    });
+}
+
+#[test]
+fn a_node_with_an_agent_waits_for_its_pod_to_be_ready() {
+    let Some(program) = static_binary::program() else { return };
+    in_cluster(|cluster| {
+        let world = world(&format!(
+            "lock_images = false\nagent_path = '/levelhead'\n[agent]\nlisten = '10.78.0.1:0'\n\
+             [group.web]\n{POD}\njoin.mode = 'agent'\nboot.mounts = ['{}:/levelhead:ro']\n\
+             boot.command = 'sleep 6000'\nboot.stop_grace = '1s'\n\
+             policy.probes.readiness = {{ exec = ['true'], interval = '1s' }}\n\
+             kubernetes.spec.readinessGates = [{{ conditionType = 'example.com/balancer' }}]",
+            program.display()
+        ));
+        world.expect(0, &["up", "-d", "--yes", "--detach"]);
+        until_shown(&world, &["status"], "example.com/balancer");
+        assert_eq!(world.status()["ready"], 0);
+
+        let open =
+            json!({"status": {"conditions": [{"type": "example.com/balancer", "status": "True"}]}});
+        let pod = cluster.pod("web-0");
+        cluster.kubectl(&format!("patch pod {} --subresource=status -p {open}", name(&pod)));
+        world.until_state("converged");
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
+fn a_second_run_lists_its_nodes_by_names_that_lead_to_them() {
+    in_cluster(|cluster| {
+        let file = format!(
+            "lock_images = false\n[group.db]\n{POD}\nboot.ports = {{ sql = 5432 }}\n\
+             boot.env.PEERS = '{{nodes:db}}'\nboot.command = 'sleep 6000'\nboot.stop_grace = '1s'\n"
+        );
+        let first = world(&file);
+        let second = world(&file);
+        second.write_raw(&fs::read_to_string(second.file()).unwrap().replace("\"it\"", "\"two\""));
+
+        for (run, peers) in [(&first, "db-0:5432"), (&second, "db-0.two-default-k8s:5432")] {
+            run.expect(0, &["up", "--yes"]);
+            let printed = run.expect(0, &["exec", "db", "--", "sh", "-c", "echo $PEERS"]).out;
+            assert_eq!(printed.trim(), peers);
+        }
+
+        // The cluster has no DNS server, which would answer for the full name from this.
+        let slices = "get endpointslices -l kubernetes.io/service-name=two-default-k8s";
+        until_true("the network's Service names the Pod", || {
+            cluster.kubectl(&format!("{slices} -o jsonpath={{..hostname}}")) == "db-0"
+        });
+        second.expect(0, &["down", "--yes"]);
+        first.expect(0, &["down", "--yes"]);
     });
 }

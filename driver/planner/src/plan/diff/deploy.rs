@@ -51,7 +51,9 @@ pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, g
             if let Some(Value::Text(mark)) = mark { mark.parse::<u64>().ok() } else { None }
         };
         let keys = if generation(&before) < generation(&after) { new } else { old };
-        set(keys, ROLLING_RESTART, "same configuration, new nodes");
+        let is_on_cluster = file.groups.get(group).is_some_and(|declared| declared.is_on_cluster);
+        let text = if is_on_cluster { "new Pods" } else { "same configuration, new nodes" };
+        set(keys, ROLLING_RESTART, text);
     }
 }
 

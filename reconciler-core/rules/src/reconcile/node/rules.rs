@@ -431,9 +431,6 @@ fn begins_delete(
     // An outdated node keeps its probes and hooks, so its policy may rightly differ from the
     // group's.
     if !has_policy_of(record, wanted) && record.policy != replace::policy_for(record, wanted) {
-        if record.revision == wanted.revision && record.is_stuck_without(&wanted.policy.probes) {
-            return Some(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced)));
-        }
         return Some(replace::retune(record, wanted, group));
     }
 

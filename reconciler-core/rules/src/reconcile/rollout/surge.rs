@@ -124,7 +124,7 @@ fn begins_delete(
     if matches!(record.stage, NodeStage::Failed { .. }) {
         return go(DeleteReason::Failed);
     }
-    if record.revision != wanted.revision || record.is_stuck_without(&wanted.policy.probes) {
+    if record.revision != wanted.revision {
         return go(DeleteReason::Replaced);
     }
     if record.policy == wanted.policy {

@@ -114,6 +114,7 @@ pub struct AppliedInputs {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct DeclaredGroup {
     /// The declared count.
     pub count: u32,
@@ -123,6 +124,10 @@ pub struct DeclaredGroup {
     pub follows_image: bool,
     /// True if the group has no surge, but a rolling restart may give it one.
     pub may_surge: bool,
+    /// True if its provider is a cluster, which has its own copies of the probes and the services.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub is_on_cluster: bool,
     /// How closely an update watches the group's new nodes.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub watch: UpdateWatch,

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// The binary under test, if it is linked statically.
-fn program() -> Option<&'static Path> {
+pub(crate) fn program() -> Option<&'static Path> {
     let is_static = cfg!(target_feature = "crt-static");
     if !is_static {
         crate::skip::because("needs a static binary; run `cargo xtask test --static`");

@@ -1,4 +1,4 @@
-//! Decides which groups Kubernetes can heal without a driver, and keeps a budget out of a revision.
+//! Decides which groups Kubernetes can heal without a driver, and which of their edits replace Pods.
 
 use alloc::{
     borrow::ToOwned as _,
@@ -8,8 +8,11 @@ use alloc::{
     vec::Vec,
 };
 
-use crate::desired::{
-    ClusterShape, JoinMode, NodeSpec, ProbeCheck, ProbeKind, RestartPolicy, RunNodeGroupSpec,
+use crate::{
+    desired::{
+        ClusterShape, JoinMode, NodeSpec, ProbeCheck, ProbeKind, RestartPolicy, RunNodeGroupSpec,
+    },
+    id::GroupId,
 };
 
 const KUBERNETES: &str = "kubernetes";
@@ -46,6 +49,38 @@ impl core::fmt::Display for NeedsDriver {
 }
 
 impl ClusterShape {
+    /// True if the file has put `group` on a cluster.
+    #[doc(hidden)]
+    pub fn is_on_cluster(&self, group: &GroupId) -> bool {
+        self.origin().groups.get(group).is_some_and(|declared| declared.is_on_cluster)
+    }
+
+    /// The shape of a file, with a new revision for each group whose Pods in `live` would otherwise be
+    /// probed or restarted by outdated terms.
+    ///
+    /// A Pod's probes cannot change. As an update, a wrong one is also rolled back while old Pods serve.
+    #[must_use]
+    pub(in crate::desired) fn with_probes_deployed(self, live: &Self) -> Self {
+        let mut edited = Vec::new();
+        for old in live.groups().filter(|old| self.is_on_cluster(&old.group)) {
+            let Some(new) = self.group(&old.group) else { continue };
+            if new.revision != old.revision || live.needs_driver(old).is_some() {
+                continue;
+            }
+
+            let has_same_options = ProbeKind::ALL.into_iter().all(|kind| {
+                self.probe_options(&new.group, new.revision, kind)
+                    == live.probe_options(&old.group, old.revision, kind)
+            });
+            let has_same_probes = has_same_options && new.policy.probes == old.policy.probes;
+            if !has_same_probes || self.needs_driver(new).is_some() {
+                edited.push(&old.group);
+            }
+        }
+
+        if edited.is_empty() { self } else { self.redeployed_after(live, edited) }
+    }
+
     /// The reason why the nodes of `group` must stay bare Pods, if any.
     #[doc(hidden)]
     pub fn needs_driver(&self, group: &RunNodeGroupSpec) -> Option<NeedsDriver> {
@@ -76,7 +111,7 @@ impl ClusterShape {
         // A container has one readiness probe, and a health check becomes that.
         let is_declared = !policy.probes.readiness.as_ref()?.is_engine_health();
         let is_checked =
-            container.healthcheck.is_some_and(|it| !it.test.is_empty() && !it.is_off());
+            container.healthcheck.is_some_and(|check| !check.test.is_empty() && !check.is_off());
         if is_declared && (is_checked || !self.kubelet_can_run(group, ProbeKind::Readiness)) {
             return Some(NeedsDriver::Readiness);
         }
@@ -121,7 +156,8 @@ impl ClusterShape {
     pub(in crate::desired) fn with_budgets_of(mut self, live: &Self) -> Self {
         for old in live.groups() {
             let Some(new) = self.group(&old.group) else { continue };
-            let (kept, wanted) = (budget_in(&old.spec), budget_in(&new.spec));
+            let kept = budget_in(&old.spec);
+            let wanted = budget_in(&new.spec);
             if kept == wanted {
                 continue;
             }

@@ -1,0 +1,40 @@
+//! Invariants of workloads that their cluster restarts and probes.
+
+use crate::{
+    invariants::registry::{CheckResult, Invariant, invariant, unless},
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{config::has_wrong_probe, resources::Origin},
+};
+
+pub(crate) const INVARIANTS: [Invariant; 1] = [invariant(
+    "cluster-follows-the-run",
+    "convergence",
+    "at rest, a cluster would restart no stopped node, and runs the probes of the journal",
+    cluster_follows_the_run,
+)];
+
+fn cluster_follows_the_run(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if !matches!(event, Event::Settled { .. } | Event::Waits) {
+        return Ok(());
+    }
+
+    for lease in sim.resources.leases.values() {
+        let Some(healing) = lease.healing else { continue };
+        if lease.session.is_none() || lease.origin != Origin::Ours {
+            continue;
+        }
+        sim.coverage.count();
+
+        let slot = &lease.slot;
+        let mut attempts = sim.disk.record(slot).into_iter().flat_map(|record| record.attempts());
+        let Some(record) = attempts.find(|record| record.attempt.uuid == lease.attempt) else {
+            continue;
+        };
+        unless(!record.may_run(), || format!("{slot} counts as stopped, but would be restarted"))?;
+        unless(healing.has_wrong_probe != has_wrong_probe(&record.policy), || {
+            format!("the cluster and the driver have different probes for {slot}")
+        })?;
+    }
+    Ok(())
+}
