@@ -156,9 +156,14 @@ fn view(
             "external; it must exist already".to_owned()
         }
         (ResourceChangeKind::Create, Some(record)) if record.state == ResourceState::Lost => {
-            let is_service = record.spec.as_service().is_some();
-            let why = "its proxy does not run on the driver's machine";
-            if is_service { why } else { "no longer exists" }.to_owned()
+            let why = match record.spec.as_service() {
+                Some(service) if target.is_on_cluster(&service.group) => {
+                    "it was edited or removed, in the cluster or on the driver's machine"
+                }
+                Some(_) => "its proxy does not run on the driver's machine",
+                None => "no longer exists",
+            };
+            why.to_owned()
         }
         (ResourceChangeKind::Create, _) if matches!(declared, Some(ResourceSpec::Volume(volume)) if volume.adopt) => {
             "takes over Compose's volume with its data, if there is one".to_owned()
