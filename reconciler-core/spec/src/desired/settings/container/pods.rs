@@ -10,7 +10,8 @@ use alloc::{
 
 use crate::{
     desired::{
-        ClusterShape, JoinMode, NodeSpec, ProbeCheck, ProbeKind, RestartPolicy, RunNodeGroupSpec,
+        ClusterShape, JoinMode, NodeSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions,
+        RestartPolicy, RunNodeGroupSpec,
     },
     id::GroupId,
 };
@@ -60,7 +61,7 @@ impl ClusterShape {
     ///
     /// A Pod's probes cannot change. As an update, a wrong one is also rolled back while old Pods serve.
     #[must_use]
-    pub(in crate::desired) fn with_probes_deployed(self, live: &Self) -> Self {
+    pub(in crate::desired) fn with_probes_deployed(self, file: &Self, live: &Self) -> Self {
         let mut edited = Vec::new();
         for old in live.groups().filter(|old| self.is_on_cluster(&old.group)) {
             let Some(new) = self.group(&old.group) else { continue };
@@ -68,17 +69,30 @@ impl ClusterShape {
                 continue;
             }
 
-            let has_same_options = ProbeKind::ALL.into_iter().all(|kind| {
-                self.probe_options(&new.group, new.revision, kind)
-                    == live.probe_options(&old.group, old.revision, kind)
-            });
-            let has_same_probes = has_same_options && new.policy.probes == old.policy.probes;
+            // A migration may have taken it from the cluster that the file names.
+            if file.group(&old.group).is_none_or(|group| group.spec.provider != new.spec.provider) {
+                continue;
+            }
+
+            let has_same_probes = ProbeKind::ALL
+                .into_iter()
+                .all(|kind| self.declared_probe(new, kind) == live.declared_probe(old, kind));
             if !has_same_probes || self.needs_driver(new).is_some() {
                 edited.push(&old.group);
             }
         }
 
         if edited.is_empty() { self } else { self.redeployed_after(live, edited) }
+    }
+
+    /// The probe of `kind` with its options, unless it only stands for the container's health check.
+    fn declared_probe<'a>(
+        &'a self,
+        group: &'a RunNodeGroupSpec,
+        kind: ProbeKind,
+    ) -> Option<(&'a Arc<Probe>, Option<&'a Arc<ProbeOptions>>)> {
+        let probe = group.policy.probes.of(kind).filter(|probe| !probe.is_engine_health())?;
+        Some((probe, self.probe_options(&group.group, group.revision, kind)))
     }
 
     /// The reason why the nodes of `group` must stay bare Pods, if any.
