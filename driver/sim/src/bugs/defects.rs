@@ -261,6 +261,8 @@ defects! {
     ClusterUndeclared => "gateway-stays",
     /// A cluster does not report that it restarts and probes its workloads.
     HealingUnreported => "cluster-follows-the-run",
+    /// A cluster does not report that a workload is not ready.
+    UnreadyUnreported => "unready-is-noticed",
     /// A cluster does not report that its Ingress lacks an address.
     IngressTroubleUnreported => "gateway-stays",
     /// A cluster does not report that a claim is being deleted.

@@ -84,6 +84,7 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
         origin: Origin::Foreign,
         is_stopped: false,
         evictions: 0,
+        evicted_at: None,
         healing: None,
         handle: ProviderMetadata::default(),
     };
@@ -108,9 +109,11 @@ fn lose_power(sim: &mut Simulation, slot: &str) {
 }
 
 fn evict(sim: &mut Simulation, slot: &str) {
+    let now = sim.now();
     for lease in sim.resources.leases.values_mut() {
         if lease.slot.to_string() == slot && lease.runs() {
             lease.evictions += 1;
+            lease.evicted_at = Some(now);
             *sim.truth.host_restarts.entry(lease.attempt).or_default() += 1;
         }
     }
@@ -179,9 +182,12 @@ pub(crate) fn answer(
     // A cluster goes on with the probe that it was given.
     let healing = resource.and_then(|lease| lease.healing);
     let is_wrong = call.argv == [WRONG_PROBE] || healing.is_some_and(|terms| terms.has_wrong_probe);
+    let is_unready = is_wrong || resource.is_some_and(|lease| lease.unready_for(now).is_some());
 
     let answer = match fault.filter(|fault| runs && fault.until > now) {
-        None if runs && is_wrong && call.kind == ProbeKind::Readiness => ProbeAnswer::Failed(why()),
+        None if runs && is_unready && call.kind == ProbeKind::Readiness => {
+            ProbeAnswer::Failed(why())
+        }
         None if runs => ProbeAnswer::Passed,
         None => ProbeAnswer::Unknown(why()),
         Some(fault) if fault.mute => ProbeAnswer::Unknown(why()),

@@ -3,6 +3,7 @@
 use reconciler_core::{
     effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, WorkloadState},
     id::{AttemptId, Uuid},
+    observed::ProviderMetadata,
     redact::Redacted,
 };
 
@@ -55,7 +56,15 @@ fn by_owner(sim: &mut Simulation, provider: &str, listing_fault: Option<ListingF
     let here = here.filter(|(_, resource)| {
         resource.provider == provider && sim.resources.shows(resource, now)
     });
-    let mut shown: Vec<OwnedLease> = here.map(|(id, resource)| resource.owned(id)).collect();
+    let is_reported = sim.defect != Some(Defect::UnreadyUnreported);
+    let shown = here.map(|(id, resource)| {
+        let mut owned = resource.owned(id);
+        if is_reported && resource.unready_for(now).is_some() {
+            owned.lease.handle = owned.lease.handle.with_mark(ProviderMetadata::UNREADY, true);
+        }
+        owned
+    });
+    let mut shown: Vec<OwnedLease> = shown.collect();
     if let Some(listing_fault) = listing_fault {
         sim.log(&format!("{provider} lists {listing_fault:?}"));
     }

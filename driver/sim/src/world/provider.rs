@@ -290,6 +290,7 @@ fn create(
         origin: if context.known { Origin::Ours } else { Origin::Stray },
         is_stopped: false,
         evictions: 0,
+        evicted_at: None,
         healing: None,
         handle,
     });

@@ -55,6 +55,8 @@ pub(crate) struct Resource {
     pub(crate) is_stopped: bool,
     /// How often its cluster has replaced its workload.
     pub(crate) evictions: u32,
+    /// When its cluster last evicted its workload, in simulated milliseconds.
+    pub(crate) evicted_at: Option<u64>,
     /// Set if a cluster restarts and probes its workload.
     pub(crate) healing: Option<Healing>,
     /// The facts that the provider reports with the lease: its host and its price.
@@ -74,6 +76,14 @@ impl Resource {
     pub(crate) fn workload_handle(&self, session: u64) -> ProviderMetadata {
         let is_reported = self.healing.is_some_and(|healing| healing.is_reported);
         handle(session).with_mark(ProviderMetadata::SELF_HEALING, is_reported)
+    }
+
+    /// For how long the successor of an evicted workload has been unready, if it still is.
+    pub(crate) fn unready_for(&self, now: u64) -> Option<u64> {
+        const REPLACEMENT_TAKES: u64 = 100_000;
+
+        let evicted_at = self.healing.and(self.evicted_at)?;
+        Some(now.saturating_sub(evicted_at)).filter(|age| *age < REPLACEMENT_TAKES)
     }
 
     pub(crate) fn workload(&self) -> WorkloadState {

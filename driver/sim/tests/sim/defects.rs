@@ -145,3 +145,9 @@ fn unreported_healing_is_found() {
     let story = include_str!("stories/workload-exits-during-a-lost-stop.story");
     assert_found("healing-unreported", Script::read(story).unwrap());
 }
+
+#[test]
+fn an_unreported_unready_workload_is_found() {
+    let story = include_str!("stories/listing-shows-an-evicted-workload.story");
+    assert_found("unready-unreported", Script::read(story).unwrap());
+}

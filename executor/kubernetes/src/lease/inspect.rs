@@ -60,8 +60,12 @@ pub(crate) async fn list(cluster: &Cluster, run: Uuid) -> Result<Listing, ApiErr
         let has_set = names::set_of(&identity.pod()).is_some_and(|set| sets.contains(set));
         let kind = if pod.is_some() { "pod" } else { "ConfigMap" };
         let place = format!("{kind} in namespace {}", cluster.api.target.namespace).into();
+        let is_unready = pod.map_or(has_set, |pod| pod.heals() && pod.unready().is_some());
+        let mut lease = identity.lease();
+        lease.handle = lease.handle.with_mark(ProviderMetadata::UNREADY, is_unready);
+
         let lease = OwnedLease {
-            lease: identity.lease(),
+            lease,
             slot: identity.slot,
             attempt: identity.attempt,
             fence: identity.fence,

@@ -109,6 +109,9 @@ impl ProviderMetadata {
     /// workload that heals itself, it counts the restarts since its cluster last replaced it.
     #[doc(hidden)]
     pub const HOST_RESTARTS: &str = "host-restarts";
+    /// An entry of a listed lease: its cluster does not count its workload as ready.
+    #[doc(hidden)]
+    pub const UNREADY: &str = "unready";
     /// An entry of a listed lease: the number of its attempt.
     pub const ORDINAL: &str = "attempt-ordinal";
     /// An entry of a listed lease: when it was created, in milliseconds since 1970.

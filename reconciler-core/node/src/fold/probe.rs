@@ -49,6 +49,24 @@ pub fn answered(
     if changed_status { Verdict::Applied } else { Verdict::Unchanged }
 }
 
+/// Withdraws readiness, because a listing that was requested at `asked_at` shows that the workload
+/// gets no traffic. Its probe would take several intervals to notice.
+#[doc(hidden)]
+pub fn listed_unready(f: &mut NodeUpdate<'_>, asked_at: Timestamp) -> Verdict {
+    let status = f.record.probe_status(ProbeKind::Readiness);
+    let is_outdated = status
+        .is_some_and(|status| status.verdict == ProbeVerdict::Passing && status.since < asked_at);
+    let Some(health) = f.record.health.as_mut().filter(|_| is_outdated) else {
+        return Verdict::Unchanged;
+    };
+
+    let (verdict, said) = (ProbeVerdict::Failing, Redacted::new("its cluster sends it no traffic"));
+    health.readiness =
+        ProbeStatus { verdict, since: f.now, said: said.clone(), ..ProbeStatus::default() };
+    verdict_changed(f, ProbeKind::Readiness, verdict, said);
+    Verdict::Applied
+}
+
 fn verdict_changed(f: &mut NodeUpdate<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Redacted) {
     f.emit(EventKind::Probe { kind, verdict, said });
     if let (ProbeKind::Liveness, Some(health)) = (kind, &mut f.record.health) {

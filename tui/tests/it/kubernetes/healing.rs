@@ -269,3 +269,24 @@ fn a_second_run_lists_its_nodes_by_names_that_lead_to_them() {
         first.expect(0, &["down", "--yes"]);
     });
 }
+
+#[test]
+fn up_waits_for_the_successor_of_a_deleted_pod() {
+    in_cluster(|cluster| {
+        let patient = "policy.probes.readiness = { http = '/', interval = '2s', failures = 30 }";
+        for probe in ["", patient] {
+            let mut world = world(&site("blue", probe));
+            world.drive();
+            world.expect(0, &["up", "--yes"]);
+            let old = cluster.pod("web-0");
+
+            cluster.kubectl(&format!("delete pod {} --wait=false", name(&old)));
+            world.expect(0, &["up", "--yes"]);
+            let new = cluster.pod("web-0");
+            assert!(new["metadata"]["uid"] != old["metadata"]["uid"] && is_ready(&new), "{new}");
+
+            world.expect(0, &["down", "--yes"]);
+            cluster.until_empty();
+        }
+    });
+}

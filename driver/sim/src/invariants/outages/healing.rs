@@ -7,12 +7,42 @@ use crate::{
     world::{config::has_wrong_probe, resources::Origin},
 };
 
-pub(crate) const INVARIANTS: [Invariant; 1] = [invariant(
-    "cluster-follows-the-run",
-    "convergence",
-    "at rest, a cluster would restart no stopped node, and runs the probes of the journal",
-    cluster_follows_the_run,
-)];
+pub(crate) const INVARIANTS: [Invariant; 2] = [
+    invariant(
+        "cluster-follows-the-run",
+        "convergence",
+        "at rest, a cluster would restart no stopped node, and runs the probes of the journal",
+        cluster_follows_the_run,
+    ),
+    invariant(
+        "unready-is-noticed",
+        "convergence",
+        "a workload that its cluster lists as unready does not count as ready, whatever its probes say",
+        unready_is_noticed,
+    ),
+];
+
+/// Leaves time for two listings, in milliseconds.
+const NOTICED_WITHIN: u64 = 65_000;
+
+fn unready_is_noticed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if !matches!(event, Event::Stepped { .. }) {
+        return Ok(());
+    }
+
+    for lease in sim.resources.leases.values() {
+        if lease.unready_for(sim.now()).is_none_or(|age| age < NOTICED_WITHIN) {
+            continue;
+        }
+        sim.coverage.count();
+
+        let slot = &lease.slot;
+        let record = sim.disk.record(slot).filter(|record| record.attempt.uuid == lease.attempt);
+        let Some(record) = record else { continue };
+        unless(record.is_ready(), || format!("{slot} counts as ready, but gets no traffic"))?;
+    }
+    Ok(())
+}
 
 fn cluster_follows_the_run(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if !matches!(event, Event::Settled { .. } | Event::Waits) {

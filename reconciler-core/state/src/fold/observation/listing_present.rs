@@ -11,7 +11,7 @@ use crate::{
     },
     hold::{HoldCode, forbids_everything},
     id::{AttemptId, GroupId, LogicalNodeId, ProviderName},
-    observed::{ClusterState, GroupState, NodeRecord, NodeStage},
+    observed::{ClusterState, GroupState, NodeRecord, NodeStage, ProviderMetadata},
     redact::{Redacted, identifier},
     time::{Millis, Timestamp},
 };
@@ -21,7 +21,7 @@ use alloc::{
     vec::Vec,
 };
 use reconciler_node::{
-    fold::{failure::classify, observation::inspection::fold_inspection},
+    fold::{failure::classify, observation::inspection::fold_inspection, probe::listed_unready},
     record::job::Release,
 };
 
@@ -51,6 +51,7 @@ impl ClusterState {
                     let suspected = needs_check.contains(&lease.slot.group);
                     let has_files = lease.lease.handle.has_files();
                     self.fold_host_restarts(one, &lease, round.asked_at, now);
+                    self.note_unready(one, &lease, round.asked_at, now);
                     self.seen(one, lease, round, suspected, now);
                     self.release_again(one, round, now);
                     if has_files {
@@ -198,6 +199,20 @@ impl ClusterState {
                 f.record.job_mut().release = Release::Due;
                 Verdict::Applied
             });
+        }
+    }
+
+    fn note_unready(
+        &mut self,
+        record: &NodeRecord,
+        listed: &OwnedLease,
+        asked_at: Timestamp,
+        now: Timestamp,
+    ) {
+        let is_unready = listed.lease.handle.get(ProviderMetadata::UNREADY).is_some();
+        if is_unready && record.is_live() && !record.is_open() {
+            let _noted =
+                self.with(&record.slot, record.attempt, now, |f| listed_unready(f, asked_at));
         }
     }
 
