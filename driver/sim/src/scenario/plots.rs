@@ -445,10 +445,10 @@ fn edited_site(plot: &mut Plot) {
     plot.wait(50..70).deploy(&[WEB], 1);
 }
 
-/// A site moves from its hosts to a cluster, and is deployed there.
+/// A site moves from its hosts to a cluster, and is deployed there. The cluster evicts one of its nodes.
 fn moved_site(plot: &mut Plot) {
     let web = plot.service(WEB, OWN);
-    plot.add_group(Group { surge: 1, ..web });
+    plot.add_group(Group { surge: 1, probed: true, ..web });
     plot.setup.host_nodes = Some(3);
     plot.setup.site = Some(WEB.to_owned());
     plot.setup.cluster = Some("strict".to_owned());
@@ -460,7 +460,8 @@ fn moved_site(plot: &mut Plot) {
     plot.wait(20..30).command(Command::Migrate(WEB.to_owned(), "strict".to_owned()));
     plot.wait(1..30).remove_driver_for(5);
     plot.wait(40..60).deploy(&[WEB], 1);
-    plot.wait(40..60).deploy(&[WEB], crate::world::config::RETIRING);
+    plot.wait(40..60).act(Action::Evict("web-0".to_owned()));
+    plot.wait(70..110).deploy(&[WEB], crate::world::config::RETIRING);
     plot.wait(20..30).act(Action::DeleteClaim);
     plot.wait(1..10).command(Command::Data(DataCommand::Snapshot));
 }
