@@ -272,7 +272,10 @@ fn adds_or_removes_nodes(
             lease.slot.group == group.group
                 && !nodes.iter().any(|node| node.attempt.uuid == lease.attempt)
         });
-    group.count > 0 && group.count != old.count && is_steady && !may_wait
+
+    // A stopped group gets its new nodes when it is started.
+    let only_plans = group.count_on() == 0 && group.count > old.count;
+    group.count > 0 && group.count != old.count && is_steady && !may_wait && !only_plans
 }
 
 fn removal_is_listed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
