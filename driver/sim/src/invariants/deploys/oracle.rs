@@ -325,7 +325,13 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     let changed = after.iter().find(|(name, new)| {
         before.get(*name).is_some_and(|old| old.content.variable != new.content.variable)
     });
-    if let Some((_, service)) = changed {
+
+    // A `--to` that changes no code gives the nodes older variables, but the run keeps its own.
+    let values = |shape: &ClusterShape| shape.origin().releases.values.current.clone();
+    let is_temporary = matches!(request, Request::Rollback { to: Some(_), .. })
+        && has_same_code(&before, &after)
+        && written.shape.map(values) == Some(values(&row.shape));
+    if let Some((_, service)) = changed.filter(|_| !is_temporary) {
         follow_variable(sim, service.content.variable);
     }
     sim.truth.oracle.push(request, before, after);
