@@ -29,6 +29,7 @@ use super::{
 use crate::{
     bugs::defects::Defect,
     invariants::autoscale,
+    invariants::deploys::oracle::Content,
     scenario::{
         fleet::{PARALLELISM, RUN, START_TIME_MS},
         model::Group,
@@ -143,22 +144,14 @@ impl ConfigFile {
         }
     }
 
-    /// Gives each group the revision that it has in `live`, if the file can say that.
+    /// Gives each group the code that it has in `live`.
     pub(crate) fn revert_revisions(&mut self, live: &ClusterShape) {
-        const REVISIONS: u32 = 4;
-        let mut reverted = self.groups.clone();
-        for tried in 0..REVISIONS {
-            self.groups.iter_mut().for_each(|(_, revision)| *revision = tried);
-            let Ok(file) = self.load() else { continue };
-            for (group, revision) in &mut reverted {
-                let digest =
-                    |shape: &ClusterShape| Some(shape.group(&group.name.parse().ok()?)?.revision);
-                if digest(&file) == digest(live) {
-                    *revision = tried;
-                }
+        for (group, revision) in &mut self.groups {
+            let live = group.name.parse().ok().and_then(|name| live.group(&name));
+            if let Some(code) = live.and_then(|live| Content::of(&live.spec).code) {
+                *revision = code;
             }
         }
-        self.groups = reverted;
     }
 
     /// Parses the file, or returns its first problem.
