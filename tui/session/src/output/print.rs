@@ -131,7 +131,10 @@ fn write_stderr(text: &str) {
 
     let mut drawn = locked(&DRAWN);
     let erase = erasing(std::mem::take(&mut drawn));
-    drop(writeln!(io::stderr().lock(), "{erase}{}", crate::remote_command::shown(text)));
+
+    // Over SSH, a line of stdout could arrive between two writes.
+    let line = format!("{erase}{}\n", crate::remote_command::shown(text));
+    drop(io::stderr().lock().write_all(line.as_bytes()));
 }
 
 fn erasing(lines: usize) -> String {
