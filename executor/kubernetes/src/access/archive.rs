@@ -62,6 +62,14 @@ impl Capture {
         capture
     }
 
+    /// Drops the lines that `earlier` has too. While a container waits for its restart, the kubelet
+    /// gives the same output as the current and as the previous one.
+    pub(crate) fn drop_lines_of(&mut self, earlier: &Self) {
+        if let Some((end, _)) = earlier.lines.back() {
+            self.lines.retain(|(time, _)| time > end);
+        }
+    }
+
     /// Saves the output of a workload that has succeeded. Its Pod stays, until the cluster removes it.
     pub(crate) async fn keep_if_done(cluster: &Cluster, pod: &Pod) {
         let is_done = !pod.heals()
@@ -183,4 +191,23 @@ fn append<'a>(path: &Path, runs: impl Iterator<Item = (i64, &'a str)>, max: u64)
         .mode(0o600);
     options.open(times_file(path))?.write_all(&times)?;
     options.open(path)?.write_all(&text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Capture;
+
+    fn written_at(times: &[i64]) -> Capture {
+        let lines = times.iter().map(|time| (*time, b"line\n".to_vec())).collect();
+        Capture { lines, ..Capture::default() }
+    }
+
+    #[test]
+    fn output_that_is_both_current_and_previous_is_kept_once() {
+        for (previous, left) in [(&[][..], 2), (&[1, 2], 2), (&[3, 4], 0)] {
+            let mut current = written_at(&[3, 4]);
+            current.drop_lines_of(&written_at(previous));
+            assert_eq!(current.lines.len(), left, "{previous:?}");
+        }
+    }
 }

@@ -67,15 +67,19 @@ pub(crate) async fn remove(
         grace += PROPAGATION;
     }
 
-    if run == Run::Running && pod.restarts() > 0 {
-        Capture::before_restart(cluster, pod).await.save(cluster, &identity, "stdout").await;
-    }
-
     // The output goes with the Pod, so it is followed from before the deletion.
     let mut capture = Capture::default();
     if pod.is_node() && run != Run::Waiting {
         capture.open(cluster, pod, names::NODE).await;
     }
+
+    // The kubelet may have restarted an ended workload since the Pod was read.
+    if pod.restarts() > 0 || (pod.heals() && matches!(run, Run::Ended { .. })) {
+        let before = Capture::before_restart(cluster, pod).await;
+        capture.drop_lines_of(&before);
+        before.save(cluster, &identity, "stdout").await;
+    }
+
     let deleted = delete(cluster, ctx, pod, grace);
     capture.during(cluster, deleted).await?;
     capture.save(cluster, &identity, "stdout").await;
