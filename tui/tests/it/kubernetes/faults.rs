@@ -46,9 +46,11 @@ fn a_restarted_api_server_costs_no_pod() {
         signal("kube-apiserver", "KILL");
         write(&world, &format!("list_interval = \"1h\"\n{}", servers(3, "blue")));
         until_shown(&world, &["status"], "3 of 3");
-        // Only the watch can report this before the next listing.
-        cluster.kubectl("delete statefulset -l levelhead/slot=web-1");
-        until_shown(&world, &["events"], "the pod was deleted");
+
+        // Only the watch can report this before the next listing. The command may end with its container.
+        let name = cluster.pod("web-1")["metadata"]["name"].as_str().unwrap().to_owned();
+        let _has_returned = cluster.succeeds(&format!("exec {name} -- killall -KILL httpd"));
+        until_shown(&world, &["events"], "was killed by signal 9");
         world.expect(0, &["up", "--yes"]);
         assert_eq!((uid(cluster, "web-0"), cluster.objects("pods").len()), (kept, 3));
         world.expect(0, &["down", "--yes"]);
