@@ -125,10 +125,10 @@ def beside_a_deployment() -> None:
 
 
 def pretend_kubelet() -> None:
-    """Marks each new pod as running. One node cannot run thousands of real ones."""
+    """Marks each new pod as ready. One node cannot run thousands of real ones."""
     watcher, writer = Api(), Api()
     container = {"name": "node", "image": IMAGE, "imageID": "", "ready": True, "restartCount": 0, "state": {"running": {}}}
-    status = {"phase": "Running", "containerStatuses": [container]}
+    status = {"phase": "Running", "containerStatuses": [container], "conditions": [{"type": "Ready", "status": "True"}]}
     while True:
         for line in watcher.request("GET", f"{PATH}?watch=1&fieldSelector=status.phase=Pending"):
             event = json.loads(line)
