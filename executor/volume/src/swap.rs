@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kill_at_any_step_leaves_the_old_or_the_new_content_and_no_litter() {
+    fn a_killed_exchange_leaves_the_old_or_the_new_content_and_no_litter() {
         for steps in 0..3 {
             for is_resumed in [false, true] {
                 let rig = Rig::new();
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_volume_leaves_the_content_that_a_killed_restore_had_replaced() {
+    fn a_killed_exchange_keeps_the_old_content_when_the_volume_is_deleted() {
         let rig = Rig::new();
         rig.kill_before_the_exchange();
         exchange(&staging(&rig.dir), &rig.dir).unwrap();
@@ -382,12 +382,21 @@ mod tests {
         assert_eq!(rig.rows(), ["present"]);
     }
 
+    /// Where directories cannot be exchanged, the old content is kept as an archive.
     #[test]
-    fn a_kept_directory_is_restored_only_while_it_is_whole() {
+    fn replaced_content_can_be_restored_with_either_back_end() {
         let rig = Rig::new();
         let kept = rig.restore(false).unwrap().previous.unwrap();
+        assert_eq!(fs::read_to_string(rig.dir.join("row")).unwrap(), "saved");
+
         rig.store.restore(&rig.volume, None, &kept.path).unwrap();
         assert_eq!(fs::read_to_string(rig.dir.join("row")).unwrap(), "present");
+    }
+
+    #[test]
+    fn an_exchanged_directory_that_has_lost_a_file_is_damaged() {
+        let rig = Rig::new();
+        let kept = rig.restore(false).unwrap().previous.unwrap();
 
         fs::remove_file(kept.path.join("row")).unwrap();
         let error = rig.store.verify(&rig.volume, None, &kept.path).unwrap_err();

@@ -9,8 +9,10 @@ use super::suite::{Linking, cargo};
 use crate::shell::Shell;
 
 /// The crates that use the back end most, the conformance suite among their tests, and the kill sweep.
+/// On Linux, this back end cannot exchange two directories.
 const SHORT: &str = "package(/-os$/) | package(executor-process) | package(/^executor-(source|results)$/) \
-    | package(/^executor-(agent-api|logs|output|plugin|secret|util|volume)$/) \
+    | package(/^executor-(agent-api|logs|output|plugin|secret|util)$/) \
+    | (package(executor-volume) - test(/^swap::.*exchange/)) \
     | package(tui-session) | (package(tui) & test(/^cli::.*sweep/))";
 const TUTORIALS: &str = "test(/^ssh::laptop::|^ssh::site::guide::|^vast::guide::/)";
 
