@@ -88,7 +88,13 @@ impl Terminal {
         self.shows(&["Esc cancels"]);
         thread::sleep(READ_DELAY);
         self.press(&["Enter"]);
-        until_true("it is confirmed", || !self.screen().contains("Esc cancels"));
+
+        // The header may show the result before the driver's response closes the popup, which takes
+        // all keys until then.
+        until_true("the driver has responded", || {
+            let screen = self.screen();
+            !screen.contains("Esc cancels") && !screen.contains("sent to the driver")
+        });
     }
 
     /// Sends `text` as a terminal sends a paste.
