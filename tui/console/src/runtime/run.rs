@@ -253,10 +253,7 @@ impl Console {
             }
             Woken::Drivers(drivers) => self.model.show_drivers(drivers),
             Woken::Key(key) => return self.keys(key),
-            Woken::Reply(Some(reply)) => {
-                self.urgent = true;
-                batch.push(Msg::Reply(reply));
-            }
+            Woken::Reply(Some(reply)) => return self.reply(reply),
             Woken::Reply(None) => {
                 self.replies_open = false;
                 batch.push(self.lost("the connection was closed"));
@@ -287,6 +284,20 @@ impl Console {
             }
         }
         Ok(None)
+    }
+
+    /// Handles a reply, and the messages that were sent with it.
+    fn reply(&mut self, reply: Reply) -> Result<Option<Farewell>, ConsoleError> {
+        self.urgent = true;
+        let mut exit = self.fold_all(vec![Msg::Tick(self.clock.now()), Msg::Reply(reply)])?;
+
+        // One may say that the apply has started a driver. A `q` before it would stop that without asking.
+        while exit.is_none()
+            && let Some(message) = self.tools.waiting()
+        {
+            exit = self.finish(message)?;
+        }
+        Ok(exit)
     }
 
     /// Handles all queued input. A closed input channel counts as a hangup.

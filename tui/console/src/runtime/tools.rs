@@ -120,6 +120,11 @@ impl Tools {
         }
     }
 
+    /// Takes a queued message without waiting.
+    pub(super) fn waiting(&mut self) -> Option<Finished> {
+        self.messages.try_recv().ok()
+    }
+
     /// Waits for a message or, if `logs` is set, for log lines. Cancel safe.
     pub(super) async fn next(&mut self, logs: bool) -> Received {
         let arrived = async {
