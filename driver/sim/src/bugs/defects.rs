@@ -229,6 +229,8 @@ defects! {
     RoomUnnoticed => "pauses-while-full",
     /// A new driver takes each rollback for a deploy.
     RollbackForgotten => "rollback-unblocks",
+    /// The journal stores a rate limit as the cause of each failure.
+    RateLimitBlamed => "postponed-is-no-failure",
     /// The journal keeps the first revision of each record.
     RevisionUnwritten => "run-starts-current",
     /// A new driver does not know that a deploy is in progress.

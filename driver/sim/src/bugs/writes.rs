@@ -7,8 +7,10 @@ use checkpoint::{
     store::{Commit, ResourceWrite},
 };
 use reconciler_core::{
-    observed::Shared,
+    effect::FailureClass,
+    observed::{NodeStage, Shared},
     resource::{ResourceAction, ResourceRecord},
+    time::Millis,
 };
 
 use crate::{Defect, simulation::Simulation};
@@ -26,6 +28,15 @@ pub(crate) fn corrupt(sim: &mut Simulation, commit: &mut Commit) {
                     && let Some(stored) = sim.disk.record(&record.slot)
                 {
                     Shared::make_mut(record).revision = stored.revision;
+                }
+            }
+        }
+        Some(Defect::RateLimitBlamed) => {
+            for write in &mut commit.records {
+                if let RecordWrite::Put(record) = write
+                    && let NodeStage::Failed { failure, .. } = &mut Shared::make_mut(record).stage
+                {
+                    failure.class = FailureClass::RateLimited { retry_after: Millis::ZERO };
                 }
             }
         }

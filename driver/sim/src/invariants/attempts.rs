@@ -1,8 +1,8 @@
-//! The invariant that bounds what a failing job can cost.
+//! The invariants of what counts as a failed attempt.
 
 use reconciler_core::{
     desired::GroupKind,
-    effect::ExitStatus,
+    effect::{ExitStatus, FailureClass},
     job::Preemptions,
     observed::{DeleteReason, NodeRecord, NodeStage},
 };
@@ -43,6 +43,20 @@ pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResu
         unless(has_ended && counted >= limit && after.hold.is_none(), || {
             format!("{slot} has used up its {limit} attempts, and is not held")
         })
+    })
+}
+
+pub(super) fn postponed_is_no_failure(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, _before, after| {
+        for attempt in after.into_iter().flat_map(NodeRecord::attempts) {
+            let NodeStage::Failed { failure, .. } = &attempt.stage else { continue };
+            sim.coverage.count();
+
+            unless(matches!(failure.class, FailureClass::RateLimited { .. }), || {
+                format!("{slot} has failed, although its provider only asked it to wait")
+            })?;
+        }
+        Ok(())
     })
 }
 

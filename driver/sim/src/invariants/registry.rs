@@ -240,7 +240,7 @@ const OF_RESOURCES: [Invariant; 8] = [
 ];
 
 /// Further invariants of nodes.
-const OF_NODES: [Invariant; 2] = [
+const OF_NODES: [Invariant; 3] = [
     invariant(
         "restarts-in-order",
         "ordering",
@@ -252,6 +252,12 @@ const OF_NODES: [Invariant; 2] = [
         "backoff",
         "a job's failed attempts count over its whole run",
         super::attempts::attempts_counted,
+    ),
+    invariant(
+        "postponed-is-no-failure",
+        "backoff",
+        "a step that the provider postpones fails no attempt, however often that happens",
+        super::attempts::postponed_is_no_failure,
     ),
 ];
 

@@ -86,6 +86,16 @@ fn defects_of_repairs_are_found() {
 }
 
 #[test]
+fn a_start_that_fails_for_being_postponed_is_found() {
+    let later = json!({"refused": {"rate-limited": {"retry_after": 0}}});
+    let mut steps = vec![json!([0, {"fault": ["BootstrapConvergenceObserved", later]}]); 5];
+    steps.push(json!([60, {"exit": ["web-0", 1]}]));
+    steps.push(json!([70, "blind-look"]));
+
+    assert_found("rate-limit-blamed", plain(&json!({}), &json!(steps)));
+}
+
+#[test]
 fn defects_of_takeovers_are_found() {
     let steps = json!([[10, {"crash": ["before-effect", 1]}], [10, {"revise": ["web", 1]}], [20, "blind-look"]]);
     assert_all_found(&["pending-forgotten", "rollout-forgotten"], plain(&json!({}), &steps));

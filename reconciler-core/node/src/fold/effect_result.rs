@@ -291,7 +291,12 @@ fn brings_node_up(node: &NodeUpdate<'_>, kind: ActionKind) -> bool {
     match kind {
         ActionKind::Hook(point) => point.is_of_start() && node.record.deletion.is_none(),
         ActionKind::Command(command) => {
-            matches!(command, CommandKind::CreateLease | CommandKind::StartBootstrap)
+            matches!(
+                command,
+                CommandKind::CreateLease
+                    | CommandKind::StartBootstrap
+                    | CommandKind::BootstrapConvergenceObserved
+            )
         }
     }
 }

@@ -318,6 +318,7 @@ fn postponed_step_is_repeated_without_a_failure_or_a_pause() {
     for (name, command) in [
         (StageName::New, CommandKind::CreateLease),
         (StageName::EndpointKnown, CommandKind::StartBootstrap),
+        (StageName::SwactorJoined, CommandKind::BootstrapConvergenceObserved),
     ] {
         let (mut state, mut events) = (at_stage(&policy(0), name), 0);
         for step in 1..=20 {

@@ -232,6 +232,13 @@ fn a_node_with_an_agent_waits_for_its_pod_to_be_ready() {
         ));
         world.expect(0, &["up", "-d", "--yes", "--detach"]);
         until_shown(&world, &["status"], "example.com/balancer");
+        let pod = cluster.pod("web-0");
+
+        // A step that fails is given up after three tries. Each later one waits longer.
+        until_true("it has waited for more tries than that", || {
+            let status = world.run(&["status"]).out;
+            (4..40).any(|tries| status.contains(&format!("retrying after try {tries}:")))
+        });
         assert_eq!(world.status()["ready"], 0);
 
         let open =
