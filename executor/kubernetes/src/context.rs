@@ -16,7 +16,7 @@ use executor_plugin::{Backend, BoxFuture, ProviderEnv, ResourceDirectory};
 use reconciler_model::{
     desired::{ClusterShape, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
-    id::{Fence, ResourceId, Uuid},
+    id::{Fence, LogicalNodeId, ResourceId, Uuid},
 };
 use serde_json::{Value, json};
 
@@ -94,6 +94,11 @@ impl Cluster {
     /// The desired shape, once a driver has given it.
     pub(super) fn shape(&self) -> Option<Arc<ClusterShape>> {
         self.resources.get()?.live_shape()
+    }
+
+    /// The group of `slot` in that shape.
+    pub(super) fn group(&self, slot: &LogicalNodeId) -> Option<Arc<RunNodeGroupSpec>> {
+        self.shape()?.group(&slot.group).cloned()
     }
 
     /// The groups of `shape` that may have nodes on this provider.

@@ -1,6 +1,6 @@
 //! The fields that the provider reads from objects. A whole Pod takes about ten times the memory.
 
-use serde::{Deserialize, de::IgnoredAny};
+use serde::Deserialize;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -80,7 +80,7 @@ pub(crate) struct Object {
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct LeaseData {
     /// The spec of its set, which a start stores before it creates anything.
-    pub(crate) statefulset: Option<IgnoredAny>,
+    pub(crate) statefulset: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -60,6 +60,8 @@ impl Identity {
             }
             None => names::lease(&request.slot, request.attempt.uuid),
         };
+
+        let group = cluster.group(&request.slot);
         Ok(Self {
             run: request.run,
             slot: request.slot.clone(),
@@ -69,11 +71,7 @@ impl Identity {
             revision: LeaseRevision::new(request.revision),
             endpoint: Endpoint { host: host.into(), ports: Arc::new(ports(spec)?) },
             is_checked: own.healthcheck.is_some_and(|it| !it.test.is_empty() && !it.is_off()),
-            may_heal: cluster.shape().is_some_and(|shape| {
-                shape
-                    .group(&request.slot.group)
-                    .is_some_and(|group| group.policy.kind != GroupKind::Job)
-            }),
+            may_heal: group.is_some_and(|group| group.policy.kind != GroupKind::Job),
             full_names: BTreeMap::new(),
         })
     }

@@ -13,7 +13,7 @@ use super::identity::{Identity, pod_name, subdomain};
 use crate::{
     api::{
         client::LEASES,
-        error::definite,
+        error::{ApiError, definite},
         objects::{Meta, Object},
     },
     context::Cluster,
@@ -26,6 +26,8 @@ use crate::{
 pub(crate) struct Lease {
     pub(crate) object: Meta,
     pub(crate) identity: Identity,
+    /// The spec of its set as JSON, if a start has stored one.
+    pub(crate) set: Option<String>,
 }
 
 impl Lease {
@@ -36,8 +38,24 @@ impl Lease {
         let name = names::lease(&ctx.slot, ctx.attempt.uuid);
         let gone =
             || definite(FailureClass::NotFound, &format!("the ConfigMap {name} was deleted"));
-        let object = cluster.api.get::<Object>(LEASES, &name).await?.ok_or_else(gone)?.metadata;
-        Ok(Self { identity: Identity::owned(ctx, &object)?, object })
+        let Object { metadata, data, .. } =
+            cluster.api.get(LEASES, &name).await?.ok_or_else(gone)?;
+        Ok(Self {
+            identity: Identity::owned(ctx, &metadata)?,
+            object: metadata,
+            set: data.statefulset,
+        })
+    }
+
+    /// The lease of a Pod or a set, for a repair. `None` if it has none.
+    pub(crate) async fn of(cluster: &Cluster, part: &Meta) -> Result<Option<Self>, ApiError> {
+        let Some(identity) = Identity::of(part) else { return Ok(None) };
+        let found: Option<Object> = cluster.api.get(LEASES, &identity.name()).await?;
+        Ok(found.map(|lease| Self {
+            identity,
+            object: lease.metadata,
+            set: lease.data.statefulset,
+        }))
     }
 
     /// The metadata of an object that is deleted with this lease.

@@ -1,6 +1,5 @@
 //! Builds Pods, reads their state and removes them.
 
-pub(crate) mod create;
 pub(crate) mod manifest;
 pub(crate) mod merge;
 pub(crate) mod remove;

@@ -58,7 +58,7 @@ fn build(
     let (cluster, request) = (cluster(dir.path()), request_with(&slot(0), spec));
     let identity = Identity::new(&cluster, &request, FENCE)?;
     let object = Meta { name: identity.name(), uid: "lease-uid".to_owned(), ..Meta::default() };
-    part(&Manifest::new(&cluster, &Lease { object, identity }, &request)?)
+    part(&Manifest::new(&cluster, &Lease { object, identity, set: None }, &request)?)
 }
 
 fn pod(spec: NodeSpec) -> Value {

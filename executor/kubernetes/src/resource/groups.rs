@@ -139,6 +139,18 @@ impl Groups {
     }
 }
 
+/// Keeps a name such as `db` from leading to the database of another run.
+pub(crate) async fn hide_other_runs(cluster: &Cluster, pod: &mut Value) -> Result<(), ApiError> {
+    let conflicts = cluster.groups.update(cluster).await?;
+    let taken: Vec<_> = conflicts.groups.iter().chain(&conflicts.slots).collect();
+    if !taken.is_empty()
+        && let Some(aliases) = pod["spec"]["hostAliases"].as_array_mut()
+    {
+        aliases.push(json!({"ip": "0.0.0.0", "hostnames": taken}));
+    }
+    Ok(())
+}
+
 /// Kubernetes goes on counting a Pod that has lost its label, until something changes the budget.
 async fn recount(cluster: &Cluster, wanted: &Wanted, budgets: &Found) -> Result<(), ApiError> {
     let serving = names::digest(&json!(wanted.serving).to_string());

@@ -19,19 +19,16 @@ use crate::{
     resource::claims,
 };
 
-/// The entry of a lease with the spec of its set.
-const SPEC: &str = "statefulset";
 const POLL: Duration = Duration::from_millis(100);
 
 /// Stores `spec` in the lease, for the handover and for repairs.
 pub(crate) async fn store(cluster: &Cluster, lease: &Meta, spec: &Value) -> Result<(), ApiError> {
-    cluster.api.patch(LEASES, "", lease, json!({"data": {SPEC: spec.to_string()}})).await
+    cluster.api.patch(LEASES, "", lease, json!({"data": {"statefulset": spec.to_string()}})).await
 }
 
-/// The spec that the last start of the lease `name` has stored, for claims as they are now.
-pub(super) async fn stored(cluster: &Cluster, name: &str) -> Result<Option<Value>, ApiError> {
-    let lease: Value = cluster.api.get(LEASES, name).await?.unwrap_or_default();
-    let text = lease["data"][SPEC].as_str().unwrap_or_default();
+/// The spec that the last start of `lease` has stored, for claims as they are now.
+pub(super) async fn stored(cluster: &Cluster, lease: &Lease) -> Result<Option<Value>, ApiError> {
+    let text = lease.set.as_deref().unwrap_or_default();
     let Ok(mut spec) = serde_json::from_str::<Value>(text) else { return Ok(None) };
 
     // A namespace that assigns the groups itself would refuse every Pod of the set.
@@ -58,7 +55,7 @@ pub(crate) async fn hand_over(
 
     cluster.admit(ctx.fence)?;
     let lease = Lease::read(cluster, ctx).await?;
-    let Some(spec) = stored(cluster, &lease.object.name).await? else { return Ok(()) };
+    let Some(spec) = stored(cluster, &lease).await? else { return Ok(()) };
 
     // A set adopts only a Pod that has no controller.
     let owner = json!({"uid": lease.object.uid, "controller": false});

@@ -12,12 +12,12 @@ use tokio::sync::Mutex;
 use super::{form::Support, lifecycle};
 use crate::{
     api::{
-        client::{LEASES, PODS, STATEFUL_SETS},
+        client::{PODS, STATEFUL_SETS},
         error::ApiError,
-        objects::{Object, Pod, Set},
+        objects::{Pod, Set},
     },
     context::Cluster,
-    lease::{identity::Identity, lifecycle::Lease},
+    lease::lifecycle::Lease,
     names,
     platform::rights,
 };
@@ -72,8 +72,8 @@ impl Sets {
             if metadata.generation == repaired.get(&metadata.uid).copied().unwrap_or(1) {
                 continue;
             }
-            let Some(identity) = Identity::of(metadata) else { continue };
-            let Some(spec) = lifecycle::stored(cluster, &identity.name()).await? else { continue };
+            let Some(lease) = Lease::of(cluster, metadata).await? else { continue };
+            let Some(spec) = lifecycle::stored(cluster, &lease).await? else { continue };
 
             tracing::warn!(name = metadata.name, "restoring a StatefulSet that was edited");
             let unchanged = json!({"resourceVersion": metadata.resource_version});
@@ -101,12 +101,10 @@ fn lacks_controller(pod: &Pod) -> bool {
 /// Creates the set `name` again, if the API server still shows that `pod` needs it.
 async fn restore(cluster: &Cluster, pod: &str, name: &str) -> Result<(), ApiError> {
     let pod = cluster.api.get::<Pod>(PODS, pod).await?.filter(lacks_controller);
-    let Some(identity) = pod.and_then(|pod| Identity::of(&pod.metadata)) else { return Ok(()) };
-    let Some(spec) = lifecycle::stored(cluster, &identity.name()).await? else { return Ok(()) };
-    let Some(lease) = cluster.api.get::<Object>(LEASES, &identity.name()).await? else {
-        return Ok(());
-    };
+    let Some(pod) = pod else { return Ok(()) };
+    let Some(lease) = Lease::of(cluster, &pod.metadata).await? else { return Ok(()) };
+    let Some(spec) = lifecycle::stored(cluster, &lease).await? else { return Ok(()) };
 
     tracing::warn!(name, "restoring a StatefulSet that was deleted");
-    lifecycle::create(cluster, &Lease { object: lease.metadata, identity }, name, &spec).await
+    lifecycle::create(cluster, &lease, name, &spec).await
 }

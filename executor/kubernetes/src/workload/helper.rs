@@ -21,6 +21,7 @@ use crate::{
         remove::remove_named,
         state::{Run, with_cause},
     },
+    resource::{claims, groups},
 };
 
 /// The time for which one effect waits at a scheduling gate. The next one finds the same Pod.
@@ -82,7 +83,10 @@ pub(super) async fn create(
 ) -> Result<Pod, EffectFailure> {
     let name = pod["metadata"]["name"].as_str().unwrap_or_default();
     remove_named(cluster, ctx, name, Duration::ZERO).await?;
-    Ok(crate::pod::create::create(cluster, pod.clone()).await?)
+
+    let mut pod = pod.clone();
+    groups::hide_other_runs(cluster, &mut pod).await?;
+    Ok(Box::pin(claims::create_pod(cluster, &pod)).await?)
 }
 
 /// Waits until a container has started, and gives `progress` each new reason for the wait.

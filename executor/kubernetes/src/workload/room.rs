@@ -87,9 +87,8 @@ pub(super) async fn open_gate(
     if pod.metadata.annotations.gate != CLOSED {
         return Ok(());
     }
-    let shape = cluster.shape();
-    let size = shape.and_then(|shape| Some(shape.group(&ctx.slot.group)?.count_on())).unwrap_or(1)
-        as usize;
+
+    let size = cluster.group(&ctx.slot).map_or(1, |group| group.count_on()) as usize;
     let until = patience(pod);
     while placed_ranks(cluster, ctx, pod) < size {
         if Instant::now() > until {

@@ -22,8 +22,8 @@ use crate::{
     context::Cluster,
     lease::{identity::Identity, lifecycle::Lease},
     names,
-    pod::{create::hide_other_runs, manifest::Manifest, remove::remove_named, state::Run},
-    resource::{claims, volume},
+    pod::{manifest::Manifest, remove::remove_named, state::Run},
+    resource::{claims, groups, volume},
     set::{form::Form, lifecycle as set},
 };
 
@@ -99,7 +99,9 @@ impl Session<'_> {
 
         let name = lease.identity.pod();
         let Some(pod) = cluster.api.get::<Pod>(PODS, &name).await? else {
-            set::retire(cluster, ctx, &name).await?;
+            if lease.set.is_some() {
+                set::retire(cluster, ctx, &name).await?;
+            }
             return Ok(None);
         };
         Identity::owned(ctx, &pod.metadata)?;
@@ -127,7 +129,7 @@ impl Session<'_> {
         if request.spec.is_together() {
             room::add_gate(&mut pod, lease, &self.id);
         }
-        hide_other_runs(cluster, &mut pod).await?;
+        groups::hide_other_runs(cluster, &mut pod).await?;
         if let Some(form) = form {
             form.apply(&mut pod, &manifest.values)?;
             set::store(cluster, &lease.object, &form.set_spec(&pod)).await?;
@@ -217,9 +219,8 @@ pub(crate) async fn await_sidecars(
     ctx: &EffectContext,
     pod: &str,
 ) -> Result<(), EffectFailure> {
-    let shape = cluster.shape();
-    let group = shape.as_ref().and_then(|shape| shape.group(&ctx.slot.group));
-    let Some(group) = group.filter(|group| group.spec.join == JoinMode::Agent) else {
+    let Some(group) = cluster.group(&ctx.slot).filter(|group| group.spec.join == JoinMode::Agent)
+    else {
         return Ok(());
     };
     if group.policy.probes.readiness.as_ref().is_none_or(|probe| probe.is_engine_health()) {
@@ -272,10 +273,7 @@ fn has_ended(pod: Option<&Pod>) -> Option<()> {
 }
 
 fn is_service_without_probes(cluster: &Cluster, request: &NodeRequest) -> bool {
-    let Some(shape) = cluster.shape() else {
-        return false;
-    };
-    let Some(group) = shape.group(&request.slot.group) else { return false };
+    let Some(group) = cluster.group(&request.slot) else { return false };
 
     let policy = &group.policy;
     let mut probes = policy.probes.startup.iter().chain(&policy.probes.readiness);
