@@ -22,12 +22,16 @@ use crate::{
 /// The kubelet gives up this many seconds after a driver does, which can say why the probe fails.
 const DRIVER_FIRST: u64 = 10;
 
+/// A set creates a second Pod only once its first has been ready for `minReadySeconds`. With this
+/// many, `kubectl scale` cannot give a volume a second writer.
+const NEVER: u32 = 1_000_000_000;
+
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The form of a Pod that Kubernetes heals.
 pub(crate) struct Form {
     shape: Arc<ClusterShape>,
-    group: RunNodeGroupSpec,
+    group: Arc<RunNodeGroupSpec>,
     support: Support,
 }
 
@@ -61,7 +65,7 @@ impl Form {
             return Ok(None);
         }
 
-        let group = RunNodeGroupSpec::clone(group);
+        let group = Arc::clone(group);
         Ok(Some(Self { shape, group, support }))
     }
 
@@ -118,8 +122,14 @@ impl Form {
             env.push(json!({"name": "HOSTNAME", "value": hostname}));
         }
 
+        let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+        let has_data = volumes.any(|volume| {
+            volume["persistentVolumeClaim"].is_object() || volume["hostPath"].is_object()
+        });
+
         without_blanks(json!({
             "replicas": 1,
+            "minReadySeconds": has_data.then_some(NEVER),
             "serviceName": spec["subdomain"].take(),
             "selector": {"matchLabels": {names::SET: metadata["labels"][names::SET]}},
             // The order of an update is the driver's.

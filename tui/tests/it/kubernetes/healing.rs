@@ -181,6 +181,36 @@ fn edits_of_our_fields_are_undone_and_those_of_others_stay() {
 }
 
 #[test]
+fn a_set_that_is_scaled_by_hand_gives_its_volume_no_second_writer() {
+    in_cluster(|cluster| {
+        cluster.add_disk("data");
+        let mut world = world(&format!(
+            "lock_images = false\nlist_interval = '2s'\n[volume.data]\nname = 'data'\n\
+             [group.web]\n{POD}\nboot.volumes = ['data:/data']\nboot.stop_grace = '1s'\n\
+             boot.command = ['sh', '-ec', 'echo started >>/data/log; exec sleep 6000']"
+        ));
+        world.expect(0, &["up", "--yes"]);
+        let set = || cluster.objects("statefulsets").remove(0);
+        until_true("the set has adopted its Pod", || set()["status"]["readyReplicas"] == 1);
+
+        cluster.kubectl(&format!("scale statefulset {} --replicas=2", name(&set())));
+        until_true("the controller has acted", || set()["status"]["observedGeneration"] == 2);
+        assert_eq!(cluster.objects("pods").len(), 1);
+
+        evict(cluster);
+        until_true("the controller has acted again", || set()["status"]["readyReplicas"] == 1);
+        assert_eq!(cluster.objects("pods").len(), 1);
+
+        world.drive();
+        until_true("the set is repaired", || set()["spec"]["replicas"] == 1);
+        until_shown(&world, &["exec", "web", "--", "wc", "-l", "/data/log"], "2 /data/log");
+
+        world.expect(0, &["down", "--volumes", "--yes"]);
+        cluster.until_empty();
+    });
+}
+
+#[test]
 fn a_pod_is_ready_with_its_gate_its_corrected_probe_and_the_clusters_secret() {
     in_cluster(|cluster| {
         cluster.kubectl("create secret generic theirs --from-literal=PASSWORD=blue");
@@ -243,7 +273,6 @@ fn a_node_with_an_agent_waits_for_its_pod_to_be_ready() {
 
         let open =
             json!({"status": {"conditions": [{"type": "example.com/balancer", "status": "True"}]}});
-        let pod = cluster.pod("web-0");
         cluster.kubectl(&format!("patch pod {} --subresource=status -p {open}", name(&pod)));
         world.until_state("converged");
         world.expect(0, &["down", "--yes"]);
