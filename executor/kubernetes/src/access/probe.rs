@@ -97,15 +97,21 @@ async fn verdict(
         return Ok(ProbeAnswer::Passed);
     }
 
-    let why = match pod {
-        None => Some("it has no Pod".to_owned()),
-        Some(pod) if pod.heals() => {
-            let admitted = cluster.traffic.admit(cluster, &call.request, pod).await;
-            admitted.map_err(|error| error.to_string())?
-        }
-        Some(pod) => pod.unready(),
-    };
-    Ok(why.map_or(ProbeAnswer::Passed, |why| ProbeAnswer::Failed(Redacted::new(&why))))
+    let Some(pod) = pod else { return Ok(ProbeAnswer::Failed(Redacted::new("it has no Pod"))) };
+    if pod.heals() && pod.metadata.labels.serving != "true" {
+        cluster.traffic.label(cluster, pod, true).await.map_err(|error| error.to_string())?;
+    }
+    if let Some(why) = pod.unready() {
+        return Ok(ProbeAnswer::Failed(Redacted::new(&why)));
+    }
+
+    let unreached = cluster.traffic.unreached(cluster, &call.request, pod).await;
+    match unreached.map_err(|error| error.to_string())? {
+        None => Ok(ProbeAnswer::Passed),
+        Some(why) if pod.heals() => Ok(ProbeAnswer::Failed(Redacted::new(&why))),
+        // A failure would take the label from a bare Pod again. Without a pass, it stays unproven.
+        Some(why) => Err(why),
+    }
 }
 
 /// The arguments of a command, with any placeholders filled as those of a probe are.

@@ -81,21 +81,17 @@ impl Traffic {
         Ok(())
     }
 
-    /// Returns the reason why a Pod that heals gets no traffic yet. Call it once the driver's probes pass.
-    pub(crate) async fn admit(
+    /// Says which Service selects the ready `pod`, but has never had it among its ready endpoints.
+    pub(crate) async fn unreached(
         &self,
         cluster: &Cluster,
         request: &NodeRequest,
         pod: &Pod,
     ) -> Result<Option<String>, ApiError> {
-        if pod.metadata.labels.serving != "true" {
-            self.label(cluster, pod, true).await?;
-        }
-
         let uid = &pod.metadata.uid;
-        let unready = pod.unready();
-        if unready.is_some() || locked(&self.reached).contains(uid) {
-            return Ok(unready);
+        let is_selected = pod.heals() || self.mark(pod).serves;
+        if !is_selected || locked(&self.reached).contains(uid) {
+            return Ok(None);
         }
 
         let Some(shape) = cluster.shape() else { return Ok(None) };

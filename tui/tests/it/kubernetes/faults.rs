@@ -58,22 +58,55 @@ fn a_restarted_api_server_costs_no_pod() {
     });
 }
 
+/// One of the cluster's programs, which is stopped until this is dropped.
+struct Frozen(&'static str);
+
+impl Frozen {
+    fn new(program: &'static str) -> Self {
+        signal(program, "STOP");
+        Self(program)
+    }
+}
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        signal(self.0, "CONT");
+    }
+}
+
+#[test]
+fn a_bare_pod_replaces_no_other_until_it_is_among_the_endpoints() {
+    alone_in_cluster(|cluster| {
+        let keys = "boot.hostname = 'web'\npolicy.update = { max_surge = 1, observation = '3s' }\n";
+        let mut world = world(&format!("{}{keys}", servers(1, "blue")));
+        world.drive();
+        world.expect(0, &["up", "--yes"]);
+        let address = service_address(cluster, "it-web");
+        until("the Service answers", || fetch(&address));
+
+        // The cluster's proxies keep the endpoints that they have.
+        let frozen = Frozen::new("kube-controller-manager");
+        write(&world, &format!("{}{keys}", servers(1, "green")));
+        world.expect(75, &["up", "--yes", "--timeout", "30s"]);
+        until_shown(&world, &["status"], "not among the endpoints of `web`");
+        assert_eq!(fetch(&address).as_deref(), Some("blue"));
+
+        drop(frozen);
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(fetch(&address).as_deref(), Some("green"));
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
 #[test]
 fn a_frozen_kubelet_keeps_its_pods_unless_forced() {
-    struct Frozen;
-    impl Drop for Frozen {
-        fn drop(&mut self) {
-            signal("kubelet", "CONT");
-        }
-    }
     alone_in_cluster(|cluster| {
         let group = format!("{}boot.stop_grace = \"1s\"\n", servers(2, "blue"));
         let mut world = world(&group);
         world.drive();
         world.expect(0, &["up", "--yes"]);
         let before = [uid(cluster, "web-0"), uid(cluster, "web-1")];
-        signal("kubelet", "STOP");
-        let frozen = Frozen;
+        let frozen = Frozen::new("kubelet");
         world.run(&["restart", "web-1", "--yes", "--timeout", "2s"]);
         until_shown(&world, &["status"], "node n1 has not confirmed its end");
         until_shown(&world, &["status"], "node n1 does not report");
