@@ -103,7 +103,7 @@ impl ProviderFactory for KubernetesFactory {
             None => format!("{target} (service account)"),
         };
         Some(
-            Target::choose(&options::read(options).0, &env.base_dir)
+            Target::choose(&options::read(options).0.cluster, &env.base_dir)
                 .map_or_else(|why| why, describe),
         )
     }
@@ -146,6 +146,6 @@ impl ProviderFactory for KubernetesFactory {
 /// Builds the provider's state without contacting the cluster.
 fn cluster(options: &ProviderOptions, env: &ProviderEnv) -> Result<Cluster, BuildError> {
     let options = reject_invalid(options::read(options))?;
-    let target = Target::choose(&options, &env.base_dir).map_err(BuildError::Options)?;
+    let target = Target::choose(&options.cluster, &env.base_dir).map_err(BuildError::Options)?;
     Ok(Cluster::new(target, options, env.clone()))
 }

@@ -4,7 +4,7 @@
 //! The lease is a `ConfigMap` that owns the Pod. Both names derive from the attempt,
 //! so the API server itself ensures that an attempt never has two Pods.
 //!
-//! - `api` talks to the API server, and keeps a cache of the run's Pods current with one watch.
+//! - `api` has the objects of the API server, and keeps a cache of the run's Pods current with one watch.
 //! - `config` reads the options, and checks groups.
 //! - `lease` creates, finds and destroys leases.
 //! - `pod` builds Pods, reads their state and removes them.
@@ -14,8 +14,9 @@
 //! - `resource` maps volumes to claims, and networks and services to Services.
 //! - `platform` runs the driver's Pod, and reviews a file before its plan.
 //!
-//! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-os`, `executor-output`,
-//! `executor-plugin`, `executor-secret`, `executor-util`, `executor-volume`, `reconciler-model`.
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-kubernetes-api`, `executor-logs`,
+//! `executor-os`, `executor-output`, `executor-plugin`, `executor-secret`, `executor-util`,
+//! `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod access;

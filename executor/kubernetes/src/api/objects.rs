@@ -1,72 +1,7 @@
 //! The fields that the provider reads from objects. A whole Pod takes about ten times the memory.
 
+pub(crate) use executor_kubernetes_api::meta::Meta;
 use serde::Deserialize;
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(crate) struct Meta {
-    pub(crate) name: String,
-    pub(crate) uid: String,
-    pub(crate) resource_version: String,
-    pub(crate) generation: u64,
-    pub(crate) creation_timestamp: Option<String>,
-    /// The end of the grace period of a deletion.
-    pub(crate) deletion_timestamp: Option<String>,
-    pub(crate) labels: Labels,
-    pub(crate) annotations: Annotations,
-    pub(crate) owner_references: Box<[Owner]>,
-    /// In a list, the token for the next page.
-    pub(crate) r#continue: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Owner {
-    pub(crate) controller: bool,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Labels {
-    #[serde(rename = "levelhead/run")]
-    pub(crate) run: String,
-    #[serde(rename = "levelhead/provider")]
-    pub(crate) provider: String,
-    #[serde(rename = "levelhead/group")]
-    pub(crate) group: String,
-    #[serde(rename = "levelhead/slot")]
-    pub(crate) slot: String,
-    #[serde(rename = "levelhead/role")]
-    pub(crate) role: String,
-    #[serde(rename = "levelhead/serving")]
-    pub(crate) serving: String,
-    #[serde(rename = "levelhead/resource")]
-    pub(crate) resource: String,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Annotations {
-    #[serde(rename = "levelhead/lease")]
-    pub(crate) lease: String,
-    #[serde(rename = "levelhead/session")]
-    pub(crate) session: String,
-    #[serde(rename = "levelhead/hook")]
-    pub(crate) hook: String,
-    #[serde(rename = "levelhead/healing")]
-    pub(crate) healing: String,
-    #[serde(rename = "levelhead/serving")]
-    pub(crate) serving: String,
-    #[serde(rename = "levelhead/finished")]
-    pub(crate) finished: String,
-    #[serde(rename = "levelhead/content")]
-    pub(crate) content: String,
-    #[serde(rename = "levelhead/gate")]
-    pub(crate) gate: String,
-    /// The slot of a claim whose name cannot show it.
-    #[serde(rename = "levelhead/slot")]
-    pub(crate) slot: String,
-}
 
 /// An object other than a Pod.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -8,7 +8,7 @@ use executor_plugin::{OptionProblem, ProviderOptions};
 use reconciler_model::tree::CollectTree as _;
 use serde_json::{Map, Value};
 
-use crate::{access::usage::quantity, pod::merge};
+use crate::{access::usage::quantity, api::connect::Choice, pod::merge};
 
 const KNOWN: [&str; 20] = [
     "kubeconfig",
@@ -38,9 +38,7 @@ const LIST_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
-    pub(crate) kubeconfig: Option<String>,
-    pub(crate) context: Option<String>,
-    pub(crate) namespace: Option<String>,
+    pub(crate) cluster: Choice,
     /// Whether Pods are reached through the API server. By default they are, from outside the cluster.
     pub(crate) port_forward: Option<bool>,
     /// The address of the driver's machine as Pods see it.
@@ -76,14 +74,16 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         (1..=63).contains(&name.len()) && name.chars().all(is_legal)
     };
     let read = Options {
-        kubeconfig: reader.text("kubeconfig", "give the path of a kubeconfig file"),
-        context: reader.text("context", "`kubectl config get-contexts` lists them"),
-        namespace: reader.value(
-            "namespace",
-            "the name of a namespace",
-            "use lower-case letters, digits and hyphens",
-            |value| value.as_str().filter(is_name).map(str::to_owned),
-        ),
+        cluster: Choice {
+            kubeconfig: reader.text("kubeconfig", "give the path of a kubeconfig file"),
+            context: reader.text("context", "`kubectl config get-contexts` lists them"),
+            namespace: reader.value(
+                "namespace",
+                "the name of a namespace",
+                "use lower-case letters, digits and hyphens",
+                |value| value.as_str().filter(is_name).map(str::to_owned),
+            ),
+        },
         port_forward: options.contains_key("port_forward").then(|| reader.flag("port_forward")),
         driver_address: reader.value(
             "driver_address",
@@ -158,7 +158,10 @@ mod tests {
             "volume_sizes.db": "20Gi", "schedule_timeout": "5000ms",
         })));
         assert!(problems.is_empty() && !given.lock_images);
-        assert_eq!((given.namespace.as_deref(), given.port_forward), (Some("shop-2"), Some(false)));
+        assert_eq!(
+            (given.cluster.namespace.as_deref(), given.port_forward),
+            (Some("shop-2"), Some(false))
+        );
         assert_eq!(given.volume_sizes["db"], "20Gi");
         assert_eq!(given.schedule_timeout, Duration::from_secs(5));
     }

@@ -38,7 +38,8 @@ fn cluster(dir: &std::path::Path) -> Cluster {
     fs::write(dir.join("kubeconfig"), kubeconfig.to_string()).unwrap();
     let given = options(&json!({"kubeconfig": "kubeconfig", "pull_secrets": ["login"]}));
     let options = config::options::read(&given).0;
-    let cluster = Cluster::new(Target::choose(&options, dir).unwrap(), options, provider_env(dir));
+    let cluster =
+        Cluster::new(Target::choose(&options.cluster, dir).unwrap(), options, provider_env(dir));
     let resources = cluster.resources.get_or_init(ResourceDirectory::default);
     let volume = Arc::new(ResourceSpec::Volume(VolumeSpec::new(name("own"))));
     resources.insert(ResourceRecord::new(ResourceId::volume("db".parse().unwrap()), volume));

@@ -13,28 +13,28 @@ use serde::{
 use serde_json::{Value, json};
 use tokio::{sync::Mutex, task::JoinHandle, time::timeout};
 
-use super::{connect::Target, error::ApiError, objects::Meta};
+use crate::{connect::Target, error::ApiError, meta::Meta};
 
 /// The time limit of a request, or of the head of a streamed response.
-pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const PAGE_SIZE: u32 = 500;
 /// A longer line of a stream is split.
 const LINE_MAX: usize = 4 * 1024 * 1024;
 const JSON: &str = "application/json";
 
-pub(crate) const PODS: &str = "pods";
-pub(crate) const LEASES: &str = "configmaps";
-pub(crate) const SECRETS: &str = "secrets";
-pub(crate) const SERVICES: &str = "services";
-pub(crate) const INGRESSES: &str = "ingresses";
-pub(crate) const BUDGETS: &str = "poddisruptionbudgets";
-pub(crate) const STATEFUL_SETS: &str = "statefulsets";
-pub(crate) const SLICES: &str = "endpointslices";
-pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
+pub const PODS: &str = "pods";
+pub const LEASES: &str = "configmaps";
+pub const SECRETS: &str = "secrets";
+pub const SERVICES: &str = "services";
+pub const INGRESSES: &str = "ingresses";
+pub const BUDGETS: &str = "poddisruptionbudgets";
+pub const STATEFUL_SETS: &str = "statefulsets";
+pub const SLICES: &str = "endpointslices";
+pub const CLAIMS: &str = "persistentvolumeclaims";
 
 /// One namespace of an API server. It connects at the first request.
-pub(crate) struct Api {
-    pub(crate) target: Target,
+pub struct Api {
+    pub target: Target,
     login: Mutex<Login>,
 }
 
@@ -53,12 +53,12 @@ struct Page<T> {
 }
 
 impl Api {
-    pub(crate) fn new(target: Target) -> Self {
+    pub fn new(target: Target) -> Self {
         Self { target, login: Mutex::default() }
     }
 
     /// Signs in if necessary. That has no time limit, because it may wait for a person.
-    pub(crate) async fn client(&self) -> Result<Client, ApiError> {
+    pub async fn client(&self) -> Result<Client, ApiError> {
         let mut login = self.login.lock().await;
         let is_valid = |it: &Client| {
             it.valid_until().is_none_or(|end| jiff::Timestamp::now().as_second() < end.as_second())
@@ -77,7 +77,7 @@ impl Api {
     }
 
     /// The path of the namespace, followed by `rest`.
-    pub(crate) fn path(&self, rest: &str) -> String {
+    pub fn path(&self, rest: &str) -> String {
         let group = match group_of(rest.split(['/', '?']).next().unwrap_or_default()) {
             "" => "api".to_owned(),
             group => format!("apis/{group}"),
@@ -87,7 +87,7 @@ impl Api {
     }
 
     /// Reads an object. `None` is the server's word that it does not exist.
-    pub(crate) async fn get<T: DeserializeOwned>(
+    pub async fn get<T: DeserializeOwned>(
         &self,
         kind: &str,
         name: &str,
@@ -95,12 +95,12 @@ impl Api {
         found(self.read(&self.path(&format!("{kind}/{name}"))).await)
     }
 
-    pub(crate) async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
+    pub async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
         self.call(Method::GET, path, JSON, None).await
     }
 
     /// Lists page by page. Returns the objects, and the version from which a watch continues.
-    pub(crate) async fn list<T: DeserializeOwned>(
+    pub async fn list<T: DeserializeOwned>(
         &self,
         kind: &str,
         selector: &str,
@@ -125,7 +125,7 @@ impl Api {
         }
     }
 
-    pub(crate) async fn create<T: DeserializeOwned>(
+    pub async fn create<T: DeserializeOwned>(
         &self,
         kind: &str,
         object: &Value,
@@ -136,17 +136,12 @@ impl Api {
     }
 
     /// Fails as [`Self::create`] would, and creates nothing.
-    pub(crate) async fn dry_run(&self, kind: &str, object: &Value) -> Result<IgnoredAny, ApiError> {
+    pub async fn dry_run(&self, kind: &str, object: &Value) -> Result<IgnoredAny, ApiError> {
         self.call(Method::POST, &self.path(&format!("{kind}?dryRun=All")), JSON, Some(object)).await
     }
 
     /// True if the credentials allow `verb` on `resource`, such as `pods/exec`.
-    pub(crate) async fn may(
-        &self,
-        group: &str,
-        resource: &str,
-        verb: &str,
-    ) -> Result<bool, ApiError> {
+    pub async fn may(&self, group: &str, resource: &str, verb: &str) -> Result<bool, ApiError> {
         let (resource, below) = resource.split_once('/').unwrap_or((resource, ""));
         let review = json!({"spec": {"resourceAttributes": {
             "namespace": self.target.namespace, "group": group, "resource": resource,
@@ -158,14 +153,14 @@ impl Api {
     }
 
     /// The name under which the cluster knows these credentials.
-    pub(crate) async fn user(&self) -> Result<String, ApiError> {
+    pub async fn user(&self) -> Result<String, ApiError> {
         let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
         let response: Value = self.call(Method::POST, path, JSON, Some(&json!({}))).await?;
         Ok(response["status"]["userInfo"]["username"].as_str().unwrap_or_default().to_owned())
     }
 
     /// Creates an object, or reads the one that has its name. The caller checks whose that is.
-    pub(crate) async fn create_or_get<T: DeserializeOwned>(
+    pub async fn create_or_get<T: DeserializeOwned>(
         &self,
         kind: &str,
         object: &Value,
@@ -181,7 +176,7 @@ impl Api {
 
     /// Applies a strategic merge patch to `object`, or to its subresource `below`, if it still has
     /// the same UID.
-    pub(crate) async fn patch(
+    pub async fn patch(
         &self,
         kind: &str,
         below: &str,
@@ -192,7 +187,7 @@ impl Api {
     }
 
     /// Like [`Self::patch`], and returns the object.
-    pub(crate) async fn patched<T: DeserializeOwned>(
+    pub async fn patched<T: DeserializeOwned>(
         &self,
         kind: &str,
         below: &str,
@@ -206,7 +201,7 @@ impl Api {
     }
 
     /// Begins to delete `object`, and never a later one of its name. `grace` is in seconds.
-    pub(crate) async fn delete(
+    pub async fn delete(
         &self,
         kind: &str,
         object: &Meta,
@@ -221,13 +216,13 @@ impl Api {
     }
 
     /// Deletes a Secret by its name alone, because reading its UID would need the right to read it.
-    pub(crate) async fn delete_secret(&self, name: &str) -> Result<(), ApiError> {
+    pub async fn delete_secret(&self, name: &str) -> Result<(), ApiError> {
         let path = self.path(&format!("{SECRETS}/{name}"));
         found(self.call::<IgnoredAny>(Method::DELETE, &path, JSON, None).await).map(drop)
     }
 
     /// Opens a watch or a log.
-    pub(crate) async fn lines(&self, rest: &str) -> Result<Lines, ApiError> {
+    pub async fn lines(&self, rest: &str) -> Result<Lines, ApiError> {
         let (client, path) = (self.client().await?, self.path(rest));
         let body = limited(self.send(&client, Method::GET, &path, JSON, None)).await?;
         Ok(Lines { body: Some(body), buffer: Vec::new(), start: 0 })
@@ -284,9 +279,7 @@ async fn is_starting(client: &Client) -> bool {
 }
 
 /// Limits `call` to [`REQUEST_TIMEOUT`].
-pub(crate) async fn limited<T>(
-    call: impl Future<Output = Result<T, ApiError>>,
-) -> Result<T, ApiError> {
+pub async fn limited<T>(call: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
     let late =
         |_| Err(ApiError::Broken(format!("timed out after {} s", REQUEST_TIMEOUT.as_secs())));
     timeout(REQUEST_TIMEOUT, Box::pin(call)).await.unwrap_or_else(late)
@@ -300,7 +293,7 @@ fn found<T>(result: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
 }
 
 /// The lines of a streamed response.
-pub(crate) struct Lines {
+pub struct Lines {
     body: Option<Body>,
     buffer: Vec<u8>,
     start: usize,
@@ -308,7 +301,7 @@ pub(crate) struct Lines {
 
 impl Lines {
     /// The next line, with its line ending. This is cancel safe.
-    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
         loop {
             let rest = self.buffer.get(self.start..).unwrap_or_default();
             let is_cut = self.body.is_none() || rest.len() > LINE_MAX;
@@ -330,7 +323,7 @@ impl Lines {
 }
 
 /// The API group of a kind of object.
-pub(crate) fn group_of(kind: &str) -> &'static str {
+pub fn group_of(kind: &str) -> &'static str {
     match kind {
         INGRESSES => "networking.k8s.io",
         BUDGETS => "policy",

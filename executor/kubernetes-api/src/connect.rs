@@ -8,25 +8,32 @@ use kube::{
     config::{KubeConfigOptions, Kubeconfig, KubeconfigError},
 };
 
-use super::error::ApiError;
-use crate::config::options::Options;
+use crate::error::ApiError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The options that choose a cluster and a namespace.
+#[derive(Clone, Debug)]
+pub struct Choice {
+    pub kubeconfig: Option<String>,
+    pub context: Option<String>,
+    pub namespace: Option<String>,
+}
 
 /// A cluster and a namespace. They are chosen once, so `kubectl config use-context` does not move a
 /// running driver.
 #[derive(Clone, Debug)]
-pub(crate) struct Target {
-    pub(crate) server: String,
-    pub(crate) namespace: String,
+pub struct Target {
+    pub server: String,
+    pub namespace: String,
     /// The context of the kubeconfig, or `None` inside the cluster.
-    pub(crate) context: Option<String>,
+    pub context: Option<String>,
     file: Option<std::path::PathBuf>,
 }
 
 impl Target {
     /// Reads local files only.
-    pub(crate) fn choose(options: &Options, base_dir: &Path) -> Result<Self, String> {
+    pub fn choose(options: &Choice, base_dir: &Path) -> Result<Self, String> {
         let file = options.kubeconfig.as_deref().map(|path| match path.strip_prefix("~/") {
             Some(rest) => env::home_dir().unwrap_or_default().join(rest),
             None => base_dir.join(path),
@@ -45,7 +52,7 @@ impl Target {
     }
 
     /// Builds a client with the credentials as they are now.
-    pub(super) async fn client(&self) -> Result<Client, ApiError> {
+    pub(crate) async fn client(&self) -> Result<Client, ApiError> {
         let config = if self.context.is_some() {
             let kubeconfig = read(self.file.as_deref()).map_err(ApiError::Unreachable)?;
             let options = KubeConfigOptions { context: self.context.clone(), ..Default::default() };

@@ -12,7 +12,7 @@ const RETRY_AFTER: Millis = Millis::from_secs(2);
 
 /// A request that did not succeed.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum ApiError {
+pub enum ApiError {
     /// The object does not exist.
     #[error("{0}")]
     NotFound(String),
@@ -29,7 +29,7 @@ pub(crate) enum ApiError {
 
 impl ApiError {
     /// The error in a response with the status `code`.
-    pub(crate) fn of_response(code: u16, body: &[u8]) -> Self {
+    pub fn of_response(code: u16, body: &[u8]) -> Self {
         let status: Value = serde_json::from_slice(body).unwrap_or_default();
         let text = || format!("HTTP {code}: {:.200}", String::from_utf8_lossy(body).trim());
         let message = status["message"].as_str().map_or_else(text, str::to_owned);
@@ -56,13 +56,13 @@ impl ApiError {
         Self::Refused { code, message }
     }
 
-    pub(crate) fn is_over_quota(&self) -> bool {
+    pub fn is_over_quota(&self) -> bool {
         // tidy: reads the messages of Kubernetes
         matches!(self, Self::Refused { code: 403, message } if message.contains("exceeded quota"))
     }
 
     /// True if the server did nothing, and may accept the same request later.
-    pub(crate) fn may_pass(&self) -> bool {
+    pub fn may_pass(&self) -> bool {
         // tidy: reads the messages of Kubernetes
         let Self::Refused { code, message } = self else { return false };
         match code {
@@ -77,7 +77,7 @@ impl ApiError {
         }
     }
 
-    pub(crate) const fn has_code(&self, wanted: u16) -> bool {
+    pub const fn has_code(&self, wanted: u16) -> bool {
         matches!(self, Self::Refused { code, .. } if *code == wanted)
     }
 }
@@ -120,20 +120,20 @@ impl From<ApiError> for EffectFailure {
     }
 }
 
-pub(crate) fn definite(class: FailureClass, message: &str) -> EffectFailure {
+pub fn definite(class: FailureClass, message: &str) -> EffectFailure {
     EffectFailure { certainty: Certainty::Definite, class, message: Redacted::new(message) }
 }
 
 /// A request that is repeated after a backoff. It counts against no node, and delays no other.
-pub(crate) fn postponed(message: &str) -> EffectFailure {
+pub fn postponed(message: &str) -> EffectFailure {
     definite(FailureClass::RateLimited { retry_after: Millis::ZERO }, message)
 }
 
-pub(crate) fn invalid(why: impl std::fmt::Display) -> EffectFailure {
+pub fn invalid(why: impl std::fmt::Display) -> EffectFailure {
     definite(FailureClass::Invalid, &why.to_string())
 }
 
-pub(crate) fn ambiguous(message: &str) -> EffectFailure {
+pub fn ambiguous(message: &str) -> EffectFailure {
     let failure = definite(FailureClass::Unavailable, message);
     EffectFailure { certainty: Certainty::Ambiguous, ..failure }
 }
