@@ -98,9 +98,7 @@ async fn verdict(
     }
 
     let Some(pod) = pod else { return Ok(ProbeAnswer::Failed(Redacted::new("it has no Pod"))) };
-    if pod.heals() && pod.metadata.labels.serving != "true" {
-        cluster.traffic.label(cluster, pod, true).await.map_err(|error| error.to_string())?;
-    }
+    cluster.traffic.offer(cluster, pod).await.map_err(|error| error.to_string())?;
     if let Some(why) = pod.unready() {
         return Ok(ProbeAnswer::Failed(Redacted::new(&why)));
     }

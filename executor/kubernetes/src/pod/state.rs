@@ -80,6 +80,12 @@ impl Pod {
         Some(format!("Kubernetes does not count its Pod as ready: {why}"))
     }
 
+    /// True if only a readiness gate keeps this Pod from being ready.
+    pub(crate) fn awaits_readiness_gate(&self) -> bool {
+        let unready = self.condition("Ready", "False");
+        unready.is_some_and(|condition| condition.reason == "ReadinessGatesNotReady")
+    }
+
     pub(crate) fn container(&self, name: &str) -> Option<&ContainerStatus> {
         let mut all =
             self.status.container_statuses.iter().chain(&self.status.ephemeral_container_statuses);
@@ -189,9 +195,8 @@ impl Pod {
         // The control plane withdraws the Pod's readiness, and only the kubelet the container's.
         let is_silent = container.is_some_and(|it| it.ready)
             && self.condition("ContainersReady", "True").is_some()
-            && self
-                .condition("Ready", "False")
-                .is_some_and(|it| it.reason != "ReadinessGatesNotReady");
+            && self.condition("Ready", "False").is_some()
+            && !self.awaits_readiness_gate();
         if is_silent {
             let node = &self.spec.node_name;
             return Some(format!(

@@ -1,7 +1,7 @@
 //! Marks the Pods that get traffic with the label that Services select.
 //!
-//! The driver sets it on a bare Pod that is ready. A Pod that heals has it from its creation, because its
-//! kubelet decides whether it is ready.
+//! The driver sets it on a bare Pod that is ready, or that only waits for a readiness gate. A Pod that
+//! heals has it from its creation, because its kubelet decides whether it is ready.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -44,6 +44,8 @@ pub(crate) struct Traffic {
 #[derive(Clone, Copy)]
 struct Mark {
     serves: bool,
+    /// True if it has the label for a readiness gate, and its node has not been ready since.
+    is_early: bool,
     /// When the label was last written.
     written: Option<Instant>,
     /// When this driver began to stop the Pod.
@@ -66,11 +68,19 @@ impl Traffic {
         let pods = cache.matching(|pod| {
             pod.metadata.labels.group == group && !pod.is_deleted() && !pod.heals()
         });
-        let wanted = pods.iter().map(|pod| (pod, serving.contains(pod.metadata.name.as_str())));
-        let is_due = |pod: &Pod, serves| {
-            self.mark(pod).serves != serves && !self.is_stopping(&pod.metadata.uid)
-        };
-        let changes: Vec<_> = wanted.filter(|(pod, serves)| is_due(pod, *serves)).collect();
+
+        let mut changes = Vec::new();
+        for pod in &pods {
+            let mark = self.mark(pod);
+            let serves = serving.contains(pod.metadata.name.as_str());
+
+            // An early label stays, and becomes an ordinary one once the node is ready.
+            let is_due = if mark.is_early { serves } else { mark.serves != serves };
+            if is_due && mark.stopped.is_none() {
+                changes.push((pod, serves));
+            }
+        }
+
         for batch in changes.chunks(PATCHES_AT_ONCE) {
             let mut patches = Vec::new();
             for (pod, serves) in batch {
@@ -79,6 +89,17 @@ impl Traffic {
             try_join_all(patches).await?;
         }
         Ok(())
+    }
+
+    /// Labels a Pod that Kubernetes itself keeps from traffic until it is ready. Call it once the
+    /// driver's probes pass.
+    pub(crate) async fn offer(&self, cluster: &Cluster, pod: &Pod) -> Result<(), ApiError> {
+        // A load balancer opens its gate only for a Pod that a Service selects.
+        let is_guarded = pod.heals() || pod.awaits_readiness_gate();
+        if !is_guarded || pod.metadata.labels.serving == "true" {
+            return Ok(());
+        }
+        self.label(cluster, pod, true).await
     }
 
     /// Says which Service selects the ready `pod`, but has never had it among its ready endpoints.
@@ -136,8 +157,8 @@ impl Traffic {
     }
 
     fn mark(&self, pod: &Pod) -> Mark {
-        let shown =
-            Mark { serves: pod.metadata.labels.serving == "true", written: None, stopped: None };
+        let serves = pod.metadata.labels.serving == "true";
+        let shown = Mark { serves, is_early: false, written: None, stopped: None };
         locked(&self.marks).get(&pod.metadata.uid).copied().unwrap_or(shown)
     }
 
@@ -162,7 +183,12 @@ impl Traffic {
             Ok(()) | Err(ApiError::NotFound(_)) => {}
             Err(error) => return Err(error),
         }
-        self.remember(pod, Mark { serves, written: Some(Instant::now()), ..self.mark(pod) });
+
+        let is_early = serves && pod.awaits_readiness_gate();
+        self.remember(
+            pod,
+            Mark { serves, is_early, written: Some(Instant::now()), ..self.mark(pod) },
+        );
         Ok(())
     }
 }

@@ -227,8 +227,9 @@ pub(crate) async fn await_sidecars(
         return Ok(());
     }
 
-    let pod: Option<Pod> = cluster.api.get(PODS, pod).await?;
-    pod.and_then(|pod| pod.unready()).map_or(Ok(()), |why| Err(postponed(&why)))
+    let Some(pod) = cluster.api.get::<Pod>(PODS, pod).await? else { return Ok(()) };
+    cluster.traffic.offer(cluster, &pod).await?;
+    pod.unready().map_or(Ok(()), |why| Err(postponed(&why)))
 }
 
 /// Records that a node, with the group of its `user`, has used the claims that it mounts.

@@ -249,6 +249,45 @@ fn a_pod_is_ready_with_its_gate_its_corrected_probe_and_the_clusters_secret() {
 }
 
 #[test]
+fn a_service_selects_a_bare_pod_that_waits_for_its_gate() {
+    in_cluster(|cluster| {
+        let keys = format!(
+            "{READINESS}\nboot.hostname = 'web'\n\
+             kubernetes.spec.readinessGates = [{{ conditionType = 'example.com/balancer' }}]"
+        );
+        let mut world = world(&site("blue", &keys));
+        world.drive();
+
+        // Like a load balancer, this opens the gate only for one of the Service's endpoints.
+        let slices = "get endpointslices -l kubernetes.io/service-name=it-web -o jsonpath={..targetRef.name}";
+        let set_gate = |pod: &str, status: &str| {
+            let gate = json!({"type": "example.com/balancer", "status": status});
+            let patch = json!({"status": {"conditions": [gate]}});
+            cluster.kubectl(&format!("patch pod {pod} --subresource=status -p {patch}"));
+        };
+        let open_gate = || {
+            let pod = until("it is selected", || {
+                Some(cluster.kubectl(slices)).filter(|pod| !pod.is_empty())
+            });
+            set_gate(&pod, "True");
+            world.until_state("converged");
+            pod
+        };
+
+        let pod = open_gate();
+        set_gate(&pod, "False");
+        until_true("it is not ready", || world.status()["ready"] == 0);
+        open_gate();
+        assert_eq!(until("the site serves", || fetch(&service(cluster))), "blue");
+
+        // The label is an ordinary one again, which a failing probe takes away.
+        cluster.kubectl(&format!("exec {pod} -- killall httpd"));
+        until_true("it gets no traffic", || cluster.kubectl(slices).is_empty());
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
 fn a_node_with_an_agent_waits_for_its_pod_to_be_ready() {
     let Some(program) = static_binary::program() else { return };
     in_cluster(|cluster| {
