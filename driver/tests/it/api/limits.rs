@@ -7,12 +7,24 @@ use std::{
 };
 
 use driver::view::Edit;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::support::{
     http::{connect, exchange, get, post},
     test_env::{TestEnv, counts, eventually},
     world::TIMEOUT,
 };
+
+/// This process has both ends of each connection, which exceeds the usual soft limit of 1,024 files.
+fn allow_many_connections() {
+    const ENOUGH: u64 = 4_096;
+
+    let limit = getrlimit(Resource::Nofile);
+    if limit.current.is_some_and(|current| current < ENOUGH) {
+        let raised = limit.maximum.map_or(ENOUGH, |maximum| maximum.min(ENOUGH));
+        setrlimit(Resource::Nofile, Rlimit { current: Some(raised), ..limit }).unwrap();
+    }
+}
 
 #[test]
 fn oversized_and_misrouted_requests_are_refused() {
@@ -71,6 +83,7 @@ fn rate_limit_returns_429_with_retry_after() {
 /// Idle clients cannot lock others out, because the longest-idle connection is closed first.
 #[test]
 fn idle_connections_are_closed_at_the_limit() {
+    allow_many_connections();
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -88,6 +101,7 @@ fn idle_connections_are_closed_at_the_limit() {
 
 #[test]
 fn connection_limit_returns_503_when_all_are_busy() {
+    allow_many_connections();
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
