@@ -7,7 +7,10 @@ use serde_json::Value;
 
 use super::owned::Owned;
 use crate::{
-    api::{client::SLICES, error::ApiError},
+    api::{
+        client::{SERVICES, SLICES},
+        error::ApiError,
+    },
     context::Cluster,
 };
 
@@ -19,11 +22,16 @@ pub(crate) async fn ready(
 ) -> Result<Option<BTreeSet<String>>, ApiError> {
     // A slice has the labels of its Service.
     let id = &ResourceId::service(service.clone());
-    let slices = match (Owned { cluster, kind: SLICES, run, id }).list_as::<Value>().await {
-        Ok(slices) if slices.is_empty() => return Ok(None),
+    let owned = |kind| Owned { cluster, kind, run, id };
+    let slices = match owned(SLICES).list_as::<Value>().await {
         Err(error) if error.has_code(403) => return Ok(None),
         listed => listed?,
     };
+
+    // A new Service has no slice until a controller has seen it.
+    if slices.is_empty() && owned(SERVICES).list_as::<Value>().await?.is_empty() {
+        return Ok(None);
+    }
 
     let endpoints = slices.iter().filter_map(|slice| slice["endpoints"].as_array()).flatten();
     let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true);
