@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_kit::probe::{Route, over_network, port_number, secret_names, with_secrets};
-use executor_plugin::{FailedProbe, INDIRECT_PORTS, ProbeCall};
+use executor_plugin::{FailedProbe, INDIRECT_PORTS, NOT_PASSED, ProbeCall};
 use executor_secret::{Missing, Secrets};
 use executor_util::task::{self, spawn_blocking};
 use reconciler_model::{
@@ -110,6 +110,18 @@ impl Dispatcher {
             report_result(&shared, probing, answer);
         });
     }
+
+    /// Reports the `answer` of an agent in a Pod, together with its cluster's verdict.
+    #[doc(hidden)]
+    pub fn report_with_verdict(&self, probing: Probing, mut answer: ProbeAnswer) {
+        let shared = Arc::clone(&self.shared);
+        task::spawn(async move {
+            if let Some(throttled) = shared.providers.get(&probing.provider) {
+                answer = with_verdict(&shared, throttled, &probing, answer).await;
+            }
+            report_result(&shared, probing, answer);
+        });
+    }
 }
 
 fn report_result(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
@@ -138,21 +150,34 @@ async fn run_probe(
     if probing.lease.handle.get(INDIRECT_PORTS).is_none() || probing.probe.is_engine_health() {
         return answer;
     }
+    with_verdict(shared, throttled, probing, answer).await
+}
 
-    let ask_cluster = || provider_probe(shared, throttled, probing, Vec::new(), timeout);
-    match (probing.kind, matches!(answer, ProbeAnswer::Failed(_))) {
-        // A cluster sends traffic by its own verdict, which a sidecar or a load balancer may delay.
-        (ProbeKind::Readiness, false) => match ask_cluster().await {
-            ProbeAnswer::Passed => answer,
-            verdict @ (ProbeAnswer::Failed(_) | ProbeAnswer::Unknown(_)) => verdict,
-        },
-        // A node that its cluster is moving to another machine does not hang.
-        (ProbeKind::Liveness, true) => match ask_cluster().await {
-            verdict @ ProbeAnswer::Unknown(_) => verdict,
-            ProbeAnswer::Passed | ProbeAnswer::Failed(_) => answer,
-        },
-        (ProbeKind::Startup | ProbeKind::Readiness | ProbeKind::Liveness, _) => answer,
+/// Combines the `answer` of a Pod's probe with what its cluster says.
+async fn with_verdict(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    probing: &Probing,
+    answer: ProbeAnswer,
+) -> ProbeAnswer {
+    let has_failed = matches!(answer, ProbeAnswer::Failed(_));
+    if probing.kind == ProbeKind::Startup || (probing.kind == ProbeKind::Liveness && !has_failed) {
+        return answer;
     }
+
+    let workload = probing.workload.with_mark(NOT_PASSED, answer != ProbeAnswer::Passed);
+    let asking = Probing { workload, ..probing.clone() };
+    let timeout = Duration::from_millis(probing.probe.timeout.get());
+    let verdict = provider_probe(shared, throttled, &asking, Vec::new(), timeout).await;
+
+    let is_overruled = if probing.kind == ProbeKind::Readiness {
+        // A cluster sends traffic by its own verdict, which a sidecar or a load balancer may delay.
+        !has_failed && verdict != ProbeAnswer::Passed
+    } else {
+        // A node that its cluster is moving to another machine does not hang.
+        matches!(verdict, ProbeAnswer::Unknown(_))
+    };
+    if is_overruled { verdict } else { answer }
 }
 
 /// Has the provider run `argv`. Without a command, it gives its backend's verdict.

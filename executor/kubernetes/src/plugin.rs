@@ -202,10 +202,7 @@ impl ProvisionPlugin for KubernetesPlugin {
         lease: &'a LeaseFacts,
         _workload: &'a ProviderMetadata,
     ) -> Effect<'a, ()> {
-        Box::pin(async move {
-            session::await_sidecars(&self.cluster, ctx, pod_name(lease)).await?;
-            set::hand_over(&self.cluster, ctx, pod_name(lease)).await
-        })
+        Box::pin(set::hand_over(&self.cluster, ctx, pod_name(lease)))
     }
 
     fn run_hook<'a>(&'a self, ctx: &'a EffectContext, run: &'a HookRun) -> Effect<'a, ()> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use driver_mailbox::attach::is_attached;
 use driver_operations::rollback::Check;
 use executor_dispatch::{Detail, Probing};
+use executor_plugin::{BECOMING_READY, INDIRECT_PORTS};
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
     desired::{ClusterShape, JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
@@ -201,15 +202,38 @@ fn probe_options(
     })
 }
 
-fn probing(shape: &ClusterShape, target: &ProbeTarget, record: &NodeRecord) -> Option<Probing> {
+/// True if a cluster routes the node's traffic.
+pub(super) fn is_pod(record: &NodeRecord) -> bool {
+    record.stage.lease().is_some_and(|lease| lease.handle.get(INDIRECT_PORTS).is_some())
+}
+
+/// A Pod is ready only once it gets traffic, so that must begin before its last pass is counted.
+fn is_becoming_ready(record: &NodeRecord, probe: &Probe) -> bool {
+    let kind = ProbeKind::Readiness;
+    if record.passes(kind) {
+        return !record.has_just_passed(kind);
+    }
+    record.probe_status(kind).map_or(0, |status| status.passes) + 1 >= probe.successes
+}
+
+pub(super) fn probing(
+    shape: &ClusterShape,
+    target: &ProbeTarget,
+    record: &NodeRecord,
+) -> Option<Probing> {
     let probe = record.policy.probes.of(target.kind)?;
+
+    let is_marked =
+        target.kind == ProbeKind::Readiness && is_pod(record) && is_becoming_ready(record, probe);
+    let workload = record.stage.workload()?.with_mark(BECOMING_READY, is_marked);
+
     Some(Probing {
         provider: record.spec.provider.clone(),
         request: record.request(shape.uuid),
         lease: record.stage.lease()?.clone(),
         endpoint: record.stage.endpoint()?.clone(),
         session: record.stage.session()?,
-        workload: record.stage.workload()?.clone(),
+        workload,
         kind: target.kind,
         probe: Arc::clone(probe),
     })

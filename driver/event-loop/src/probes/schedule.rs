@@ -12,10 +12,12 @@ use std::{
 use reconciler_core::{
     desired::{Probe, ProbeKind},
     id::{AttemptId, LogicalNodeId, SessionId},
-    observed::NodeRecord,
+    observed::{NodeRecord, ProviderMetadata},
     time::{Millis, Timestamp},
 };
 use tokio::time::Instant;
+
+use super::run::is_pod;
 
 /// One probe of one workload.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,6 +73,10 @@ impl ProbeSchedule {
         for one in attempts() {
             let Some(session) = one.stage.session() else { continue };
             for (kind, probe, first) in one.probes() {
+                if kind == ProbeKind::Readiness && is_starting_bare_pod(one) {
+                    continue;
+                }
+
                 let (attempt, slot) = (one.attempt, slot.clone());
                 let same = known.remove(&(attempt, kind));
                 let same = same.filter(|r| r.session == session && *r.probe == **probe);
@@ -162,6 +168,12 @@ impl ProbeSchedule {
             entry.interrupted = entry.running;
         }
     }
+}
+
+/// The readiness probe of such a Pod opens it to traffic, so it must wait for `post_start`.
+fn is_starting_bare_pod(record: &NodeRecord) -> bool {
+    let heals = record.stage.workload().and_then(|it| it.get(ProviderMetadata::SELF_HEALING));
+    !record.stage.is_ready() && is_pod(record) && heals.is_none()
 }
 
 fn length(length: Millis) -> Duration {

@@ -13,7 +13,10 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::{run::Probes, schedule::ProbeTarget};
+use super::{
+    run::{Probes, is_pod, probing},
+    schedule::ProbeTarget,
+};
 use crate::{
     agents::{messages::ProbeEvent, registry::Agents},
     context::Context,
@@ -126,6 +129,15 @@ impl Probes {
 
     fn report(&mut self, cx: &mut Context, pending: AgentProbe, answer: ProbeAnswer) {
         let AgentProbe { slot, attempt, session, kind, probe } = pending;
-        self.handle_result(cx, slot, attempt, session, kind, probe, answer);
+        let target = ProbeTarget { slot, attempt, kind };
+
+        let record = cx.controller.cluster().record(&target.slot);
+        let pod = record.and_then(|record| record.of_attempt(attempt)).filter(|it| is_pod(it));
+        match pod.and_then(|pod| probing(cx.controller.shape(), &target, pod)) {
+            Some(probing) if probing.session == session && probing.probe == probe => {
+                cx.dispatcher.report_with_verdict(probing, answer);
+            }
+            _ => self.handle_result(cx, target.slot, attempt, session, kind, probe, answer),
+        }
     }
 }

@@ -98,18 +98,8 @@ async fn verdict(
     }
 
     let Some(pod) = pod else { return Ok(ProbeAnswer::Failed(Redacted::new("it has no Pod"))) };
-    cluster.traffic.offer(cluster, pod).await.map_err(|error| error.to_string())?;
-    if let Some(why) = pod.unready() {
-        return Ok(ProbeAnswer::Failed(Redacted::new(&why)));
-    }
-
-    let unreached = cluster.traffic.unreached(cluster, &call.request, pod).await;
-    match unreached.map_err(|error| error.to_string())? {
-        None => Ok(ProbeAnswer::Passed),
-        Some(why) if pod.heals() => Ok(ProbeAnswer::Failed(Redacted::new(&why))),
-        // A failure would take the label from a bare Pod again. Without a pass, it stays unproven.
-        Some(why) => Err(why),
-    }
+    let why = cluster.traffic.admit(cluster, call, pod).await.map_err(|error| error.to_string())?;
+    Ok(why.map_or(ProbeAnswer::Passed, |why| ProbeAnswer::Failed(Redacted::new(&why))))
 }
 
 /// The arguments of a command, with any placeholders filled as those of a probe are.

@@ -1,19 +1,19 @@
 //! Marks the Pods that get traffic with the label that Services select.
 //!
-//! The driver sets it on a bare Pod that is ready, or that only waits for a readiness gate. A Pod that
-//! heals has it from its creation, because its kubelet decides whether it is ready.
+//! A bare Pod gets it when its readiness probe passes, and its node is ready once the cluster has acted
+//! on that. A Pod that heals has it from its creation, because its kubelet decides whether it is ready.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap},
     sync::Mutex,
     time::{Duration, Instant},
 };
 
+use executor_plugin::{BECOMING_READY, NOT_PASSED, ProbeCall};
 use executor_util::mutex::locked;
 use futures_util::future::try_join_all;
 use reconciler_model::{
-    effect::NodeRequest,
-    id::{GroupId, Uuid},
+    id::{GroupId, ResourceName, Uuid},
     observed::LeaseFacts,
     tree::CollectTree as _,
 };
@@ -23,7 +23,7 @@ use super::endpoints;
 use crate::{
     api::{client::PODS, error::ApiError, objects::Pod},
     context::Cluster,
-    lease::identity::pod_name,
+    lease::identity::{Identity, pod_name},
     names,
 };
 
@@ -37,14 +37,12 @@ const PATCHES_AT_ONCE: usize = 32;
 pub(crate) struct Traffic {
     /// The latest changes, by the UID of the Pod.
     marks: Mutex<HashMap<String, Mark>>,
-    /// The UIDs of the Pods that were seen among the endpoints of their services.
-    reached: Mutex<HashSet<String>>,
 }
 
 #[derive(Clone, Copy)]
 struct Mark {
     serves: bool,
-    /// True if it has the label for a readiness gate, and its node has not been ready since.
+    /// True if a probe gave it the label, and its node has not been ready since.
     is_early: bool,
     /// When the label was last written.
     written: Option<Instant>,
@@ -91,45 +89,39 @@ impl Traffic {
         Ok(())
     }
 
-    /// Labels a Pod that Kubernetes itself keeps from traffic until it is ready. Call it once the
-    /// driver's probes pass.
-    pub(crate) async fn offer(&self, cluster: &Cluster, pod: &Pod) -> Result<(), ApiError> {
-        // A load balancer opens its gate only for a Pod that a Service selects.
-        let is_guarded = pod.heals() || pod.awaits_readiness_gate();
-        if !is_guarded || pod.metadata.labels.serving == "true" {
-            return Ok(());
-        }
-        self.label(cluster, pod, true).await
-    }
-
-    /// Says which Service selects the ready `pod`, but has never had it among its ready endpoints.
-    pub(crate) async fn unreached(
+    /// Acts on the result of a readiness probe, and says why `pod` gets no traffic, if it does not.
+    pub(crate) async fn admit(
         &self,
         cluster: &Cluster,
-        request: &NodeRequest,
+        call: &ProbeCall,
         pod: &Pod,
     ) -> Result<Option<String>, ApiError> {
-        let uid = &pod.metadata.uid;
-        let is_selected = pod.heals() || self.mark(pod).serves;
-        if !is_selected || locked(&self.reached).contains(uid) {
-            return Ok(None);
+        let has_passed = call.workload.get(NOT_PASSED).is_none();
+        let unready = pod.unready();
+
+        let mut services = Vec::new();
+        if has_passed && unready.is_none() && call.workload.get(BECOMING_READY).is_some() {
+            services = services_of(cluster, &call.request.slot.group, pod);
         }
 
-        let Some(shape) = cluster.shape() else { return Ok(None) };
-        for (name, _) in shape.services().filter(|(_, it)| it.group == request.slot.group) {
-            let ready = endpoints::ready(cluster, request.run, name).await?;
-            if ready.is_some_and(|ready| !ready.contains(uid)) {
+        // A load balancer opens its gate only for a Pod that a Service selects.
+        let awaits_gate = has_passed && pod.awaits_readiness_gate();
+        let needs_label = pod.heals() || awaits_gate || !services.is_empty();
+        let mark = self.mark(pod);
+        let has_label = mark.serves && pod.metadata.labels.serving == "true";
+        if needs_label && !has_label && mark.stopped.is_none() {
+            self.write(cluster, pod, true, !pod.heals()).await?;
+        } else if mark.is_early && !has_passed {
+            self.label(cluster, pod, false).await?;
+        }
+
+        for name in services {
+            let ready = endpoints::ready(cluster, call.request.run, &name).await?;
+            if ready.is_some_and(|ready| !ready.contains(&pod.metadata.uid)) {
                 return Ok(Some(format!("its Pod is not among the endpoints of `{name}`")));
             }
         }
-
-        let mut reached = locked(&self.reached);
-        if reached.len() == reached.capacity() {
-            let live = cluster.cache.matching(|pod| reached.contains(&pod.metadata.uid));
-            *reached = live.iter().map(|pod| pod.metadata.uid.clone()).collect();
-        }
-        reached.insert(uid.clone());
-        Ok(None)
+        Ok(unready)
     }
 
     /// Takes a Pod that is about to be stopped out of its Services, and waits until that applies.
@@ -178,17 +170,37 @@ impl Traffic {
         pod: &Pod,
         serves: bool,
     ) -> Result<(), ApiError> {
+        self.write(cluster, pod, serves, false).await
+    }
+
+    async fn write(
+        &self,
+        cluster: &Cluster,
+        pod: &Pod,
+        serves: bool,
+        is_early: bool,
+    ) -> Result<(), ApiError> {
         let patch = json!({"metadata": {"labels": {names::SERVING: serves.to_string()}}});
         match cluster.api.patch(PODS, "", &pod.metadata, patch).await {
             Ok(()) | Err(ApiError::NotFound(_)) => {}
             Err(error) => return Err(error),
         }
 
-        let is_early = serves && pod.awaits_readiness_gate();
         self.remember(
             pod,
             Mark { serves, is_early, written: Some(Instant::now()), ..self.mark(pod) },
         );
         Ok(())
     }
+}
+
+/// The services that can lead to `pod`. One of an earlier release may lack the port of a new service.
+fn services_of(cluster: &Cluster, group: &GroupId, pod: &Pod) -> Vec<ResourceName> {
+    let Some((shape, identity)) = cluster.shape().zip(Identity::of(&pod.metadata)) else {
+        return Vec::new();
+    };
+
+    let ports = &identity.endpoint.ports;
+    let own = shape.services().filter(|(_, it)| it.group == *group && ports.contains_key(&it.port));
+    own.map(|(name, _)| name.clone()).collect()
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
 use reconciler_model::{
-    desired::{GroupKind, JoinMode},
+    desired::GroupKind,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     observed::{ProviderMetadata, SessionStage},
     redact::Redacted,
@@ -13,11 +13,7 @@ use reconciler_model::{
 use super::{helper, room, watch};
 use crate::{
     access::exec,
-    api::{
-        client::PODS,
-        error::{definite, postponed},
-        objects::Pod,
-    },
+    api::{client::PODS, error::definite, objects::Pod},
     config::group::user_ids,
     context::Cluster,
     lease::{identity::Identity, lifecycle::Lease},
@@ -210,26 +206,6 @@ impl Session<'_> {
         }
         started
     }
-}
-
-/// Postpones the end of a start until the Pod is ready, if an agent runs the readiness probe. Only the
-/// driver's probes ask the cluster.
-pub(crate) async fn await_sidecars(
-    cluster: &Cluster,
-    ctx: &EffectContext,
-    pod: &str,
-) -> Result<(), EffectFailure> {
-    let Some(group) = cluster.group(&ctx.slot).filter(|group| group.spec.join == JoinMode::Agent)
-    else {
-        return Ok(());
-    };
-    if group.policy.probes.readiness.as_ref().is_none_or(|probe| probe.is_engine_health()) {
-        return Ok(());
-    }
-
-    let Some(pod) = cluster.api.get::<Pod>(PODS, pod).await? else { return Ok(()) };
-    cluster.traffic.offer(cluster, &pod).await?;
-    pod.unready().map_or(Ok(()), |why| Err(postponed(&why)))
 }
 
 /// Records that a node, with the group of its `user`, has used the claims that it mounts.

@@ -51,7 +51,7 @@ pub use image::{ImageRequest, ImageResponse, ImageWant, Preparing, PullProgress}
 pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
 pub use prepare::{ImageLoader, Preparation, Prepare, Stage, StageSink};
-pub use probe::{INDIRECT_PORTS, ProbeCall};
+pub use probe::{BECOMING_READY, INDIRECT_PORTS, NOT_PASSED, ProbeCall};
 pub use provider::{BoxFuture, EffectContext, Exit, Leased, Provider, Stopped};
 pub use resource::{Defect, ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};

@@ -13,6 +13,15 @@ use serde::{Deserialize, Serialize};
 /// the provider for the address of every port.
 pub const INDIRECT_PORTS: &str = "indirect-ports";
 
+/// A mark on the workload of a readiness probe with [`INDIRECT_PORTS`]: a pass would make the node
+/// ready, or clear its recent failures.
+#[doc(hidden)]
+pub const BECOMING_READY: &str = "becoming-ready";
+
+/// Likewise: the node's own probe has just failed, or could not be run.
+#[doc(hidden)]
+pub const NOT_PASSED: &str = "not-passed";
+
 /// A probe command to run on a node's machine. It must be safe to repeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ProbeCall {

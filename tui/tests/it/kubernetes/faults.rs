@@ -75,11 +75,21 @@ impl Drop for Frozen {
 }
 
 #[test]
-fn a_bare_pod_replaces_no_other_until_it_is_among_the_endpoints() {
+fn a_bare_pod_is_not_ready_until_it_is_among_the_endpoints() {
     alone_in_cluster(|cluster| {
-        let keys = "boot.hostname = 'web'\npolicy.update = { max_surge = 1, observation = '3s' }\n";
+        let keys = "boot.hostname = 'web'\npolicy.update = { max_surge = 1, observation = '0s' }\n";
         let mut world = world(&format!("{}{keys}", servers(1, "blue")));
+
+        // A Pod needs the account and the certificate that the controllers give a namespace.
+        until_true("the namespace is complete", || {
+            cluster.succeeds("get serviceaccount/default configmap/kube-root-ca.crt")
+        });
+        let frozen = Frozen::new("kube-controller-manager");
         world.drive();
+        until_shown(&world, &["status"], "not among the endpoints of `web`");
+        assert_eq!(world.status()["ready"], 0);
+
+        drop(frozen);
         world.expect(0, &["up", "--yes"]);
         let address = service_address(cluster, "it-web");
         until("the Service answers", || fetch(&address));

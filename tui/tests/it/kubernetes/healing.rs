@@ -5,13 +5,10 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::support::{Cluster, POD, fetch, in_cluster, until_shown, world, write};
-use crate::{
-    docker::agent::static_binary,
-    support::world::{until, until_true},
-};
+use crate::support::world::{until, until_true};
 
 /// A web server that exits with 3 once `/tmp/crash` exists.
-fn site(page: &str, keys: &str) -> String {
+pub(super) fn site(page: &str, keys: &str) -> String {
     format!(
         r#"lock_images = false
 list_interval = "2s"
@@ -29,13 +26,13 @@ policy.update = {{ observation = "0s", on_failure = "rollback" }}
     )
 }
 
-const READINESS: &str = "policy.probes.readiness = { http = '/', interval = '1s' }";
+pub(super) const READINESS: &str = "policy.probes.readiness = { http = '/', interval = '1s' }";
 
-fn service(cluster: &Cluster) -> String {
+pub(super) fn service(cluster: &Cluster) -> String {
     cluster.kubectl("get service it-web -o jsonpath={.spec.clusterIP}:{.spec.ports[0].port}")
 }
 
-fn name(pod: &Value) -> &str {
+pub(super) fn name(pod: &Value) -> &str {
     pod["metadata"]["name"].as_str().unwrap()
 }
 
@@ -245,76 +242,6 @@ fn a_pod_is_ready_with_its_gate_its_corrected_probe_and_the_clusters_secret() {
 
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
-    });
-}
-
-#[test]
-fn a_service_selects_a_bare_pod_that_waits_for_its_gate() {
-    in_cluster(|cluster| {
-        let keys = format!(
-            "{READINESS}\nboot.hostname = 'web'\n\
-             kubernetes.spec.readinessGates = [{{ conditionType = 'example.com/balancer' }}]"
-        );
-        let mut world = world(&site("blue", &keys));
-        world.drive();
-
-        // Like a load balancer, this opens the gate only for one of the Service's endpoints.
-        let slices = "get endpointslices -l kubernetes.io/service-name=it-web -o jsonpath={..targetRef.name}";
-        let set_gate = |pod: &str, status: &str| {
-            let gate = json!({"type": "example.com/balancer", "status": status});
-            let patch = json!({"status": {"conditions": [gate]}});
-            cluster.kubectl(&format!("patch pod {pod} --subresource=status -p {patch}"));
-        };
-        let open_gate = || {
-            let pod = until("it is selected", || {
-                Some(cluster.kubectl(slices)).filter(|pod| !pod.is_empty())
-            });
-            set_gate(&pod, "True");
-            world.until_state("converged");
-            pod
-        };
-
-        let pod = open_gate();
-        set_gate(&pod, "False");
-        until_true("it is not ready", || world.status()["ready"] == 0);
-        open_gate();
-        assert_eq!(until("the site serves", || fetch(&service(cluster))), "blue");
-
-        // The label is an ordinary one again, which a failing probe takes away.
-        cluster.kubectl(&format!("exec {pod} -- killall httpd"));
-        until_true("it gets no traffic", || cluster.kubectl(slices).is_empty());
-        world.expect(0, &["down", "--yes"]);
-    });
-}
-
-#[test]
-fn a_node_with_an_agent_waits_for_its_pod_to_be_ready() {
-    let Some(program) = static_binary::program() else { return };
-    in_cluster(|cluster| {
-        let world = world(&format!(
-            "lock_images = false\nagent_path = '/levelhead'\n[agent]\nlisten = '10.78.0.1:0'\n\
-             [group.web]\n{POD}\njoin.mode = 'agent'\nboot.mounts = ['{}:/levelhead:ro']\n\
-             boot.command = 'sleep 6000'\nboot.stop_grace = '1s'\n\
-             policy.probes.readiness = {{ exec = ['true'], interval = '1s' }}\n\
-             kubernetes.spec.readinessGates = [{{ conditionType = 'example.com/balancer' }}]",
-            program.display()
-        ));
-        world.expect(0, &["up", "-d", "--yes", "--detach"]);
-        until_shown(&world, &["status"], "example.com/balancer");
-        let pod = cluster.pod("web-0");
-
-        // A step that fails is given up after three tries. Each later one waits longer.
-        until_true("it has waited for more tries than that", || {
-            let status = world.run(&["status"]).out;
-            (4..40).any(|tries| status.contains(&format!("retrying after try {tries}:")))
-        });
-        assert_eq!(world.status()["ready"], 0);
-
-        let open =
-            json!({"status": {"conditions": [{"type": "example.com/balancer", "status": "True"}]}});
-        cluster.kubectl(&format!("patch pod {} --subresource=status -p {open}", name(&pod)));
-        world.until_state("converged");
-        world.expect(0, &["down", "--yes"]);
     });
 }
 

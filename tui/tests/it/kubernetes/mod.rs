@@ -1,5 +1,6 @@
 //! Tests of the provider `kubernetes` on a real cluster, under the role that is shipped.
 
+mod bare;
 mod config;
 mod declarations;
 mod drains;
