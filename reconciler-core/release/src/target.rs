@@ -29,6 +29,12 @@ pub fn course_of_rollback(
     groups: &[GroupId],
     to: Option<u64>,
 ) -> Result<Course, NoRollback> {
+    // The run is on its way to that release, and what waits for it is a part of it.
+    let releases = &live.origin().releases;
+    if releases.pending.is_some() && to == Some(releases.newest()) {
+        return Ok(Course::Aside);
+    }
+
     let rejects = rejects_open_release(live, by, groups);
     if rejects
         && to.is_none()

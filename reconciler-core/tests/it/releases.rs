@@ -6,9 +6,9 @@ use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
     observed::{ClusterState, NodeStage, StageName},
     release::{
-        Deploy, Kind, NoRollback, Outcome, Pointers, Refresh, ReleaseNote, Rollback, Source,
-        UNBUILT, VariablesEdit, after_deploy, after_file, course_of_rollback, jobs_released_with,
-        outcome, pointers, restore, results,
+        Course, Deploy, Kind, NoRollback, Outcome, Pending, Pointers, Refresh, ReleaseNote,
+        Rollback, Source, UNBUILT, VariablesEdit, after_deploy, after_file, course_of_rollback,
+        jobs_released_with, outcome, pointers, restore, results,
     },
     run_record::RunFact,
 };
@@ -158,6 +158,22 @@ fn a_rollback_cannot_return_to_a_release_whose_migration_has_not_completed() {
     let to = |number| course_of_rollback(&unmigrated, &run.0, Kind::Rollback, &[], Some(number));
     assert_eq!(to(2).err(), Some(NoRollback::Unmigrated(2, group("migrate"))));
     assert_eq!(to(1).err(), Some(NoRollback::OnlyJob(group("migrate"))));
+}
+
+#[test]
+fn only_a_rollback_to_an_earlier_release_drops_what_waits_for_the_open_one() {
+    let mut run = Run::new();
+    run.deploy("web", "2");
+
+    let mut origin = run.0.origin().clone();
+    let (awaited, removed_groups) = ([group("web")].into(), [group("worker")].into());
+    let pending = Pending { awaited, removed_groups, baseline: 1, ..Pending::default() };
+    origin.releases.pending = Some(Arc::new(pending));
+    let live = run.0.with_origin(origin);
+
+    let to = |number| course_of_rollback(&run.ready(), &live, Kind::Rollback, &[], Some(number));
+    assert!(matches!(to(1), Ok(Course::Reject(_))));
+    assert!(matches!(to(2), Ok(Course::Aside)));
 }
 
 #[test]

@@ -306,7 +306,6 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         .iter()
         .any(|(name, new)| before.get(name).is_none_or(|old| old.revision != new.revision));
     if !is_revised {
-        keep_unremoved_groups(sim, written, after);
         return;
     }
 
@@ -336,17 +335,6 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         follow_variable(sim, service.content.variable);
     }
     sim.truth.oracle.push(request, before, after);
-}
-
-/// A rollback to the open release withdraws the removals that wait, so those groups stay part of it.
-fn keep_unremoved_groups(sim: &mut Simulation, written: &Written<'_>, running: Services) {
-    let Request::Rollback { group: None, to: Some(to) } = request_of(sim, written) else { return };
-    let last = sim.truth.oracle.entries.last_mut();
-    let Some(last) = last.filter(|last| last.number == Some(to)) else { return };
-
-    for (name, service) in running {
-        last.services.entry(name).or_insert(service);
-    }
 }
 
 fn request_of(sim: &Simulation, written: &Written<'_>) -> Request {
