@@ -75,7 +75,8 @@ pub struct Snapshot {
     /// True while an inspection, a queued fact or a next step may still change the state.
     #[doc(hidden)]
     pub in_progress: bool,
-    /// True while a rollback is being verified, or a changed config file is about to be applied.
+    /// True while a rollback or an inherited readiness is being verified, or a changed config file is
+    /// about to be applied.
     #[doc(hidden)]
     pub verifying: bool,
     /// True while a request waits for a listing or an inspection.

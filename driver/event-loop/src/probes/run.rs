@@ -65,6 +65,12 @@ impl Probes {
         self.schedule.next_at().into_iter().chain(self.joining.next_at()).min()
     }
 
+    /// True until each node that was ready for an earlier driver, or by an earlier probe, has passed
+    /// again or has lost its readiness. A probe that cannot run holds nothing back.
+    pub(crate) fn is_verifying(&self) -> bool {
+        self.schedule.has_inherited()
+    }
+
     /// Ignores failures of the probes in progress, because the driver was paused while they ran.
     pub(crate) fn mark_interrupted(&mut self) {
         self.schedule.mark_interrupted();
@@ -135,6 +141,9 @@ impl Probes {
         if is_awaited && !trusted {
             // The result may be from before the pause, so it proves nothing.
             return self.schedule.await_result(&target);
+        }
+        if !matches!(answer, ProbeAnswer::Failed(_)) && self.schedule.confirm(&target, &probe) {
+            cx.facts.request_pass();
         }
         if kind == ProbeKind::Readiness && answer != ProbeAnswer::Passed {
             self.retry_early(cx, &target);

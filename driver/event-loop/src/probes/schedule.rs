@@ -47,6 +47,8 @@ pub(super) struct ProbeSchedule {
     entries: BTreeMap<LogicalNodeId, Entries>,
     /// The probes that are not running, ordered by due time.
     due: BTreeSet<(Instant, ProbeTarget)>,
+    /// The readiness probes that count as passing only by an earlier driver's or an earlier probe's results.
+    inherited: BTreeSet<ProbeTarget>,
 }
 
 impl ProbeSchedule {
@@ -80,6 +82,16 @@ impl ProbeSchedule {
                 let (attempt, slot) = (one.attempt, slot.clone());
                 let same = known.remove(&(attempt, kind));
                 let same = same.filter(|r| r.session == session && *r.probe == **probe);
+
+                if kind == ProbeKind::Readiness {
+                    let target = ProbeTarget { slot: slot.clone(), attempt, kind };
+                    if !one.passes(kind) {
+                        self.inherited.remove(&target);
+                    } else if same.is_none() && first <= now {
+                        self.inherited.insert(target);
+                    }
+                }
+
                 let entry = same.unwrap_or_else(|| {
                     let at = Instant::now() + length(first.since(now));
                     Entry {
@@ -99,11 +111,24 @@ impl ProbeSchedule {
             }
         }
         for ((attempt, kind), entry) in known {
-            self.due.remove(&(entry.at, ProbeTarget { slot: slot.clone(), attempt, kind }));
+            let target = ProbeTarget { slot: slot.clone(), attempt, kind };
+            self.inherited.remove(&target);
+            self.due.remove(&(entry.at, target));
         }
         if !entries.is_empty() {
             self.entries.insert(slot.clone(), entries);
         }
+    }
+
+    /// True while a node counts as ready by results that may be outdated.
+    pub(super) fn has_inherited(&self) -> bool {
+        !self.inherited.is_empty()
+    }
+
+    /// Notes that `probe` has run without a failure. True if it was the last with an inherited verdict.
+    pub(super) fn confirm(&mut self, target: &ProbeTarget, probe: &Probe) -> bool {
+        let is_current = self.entry(target).is_some_and(|entry| *entry.probe == *probe);
+        is_current && self.inherited.remove(target) && self.inherited.is_empty()
     }
 
     fn entry(&mut self, target: &ProbeTarget) -> Option<&mut Entry> {

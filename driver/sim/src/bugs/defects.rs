@@ -83,6 +83,8 @@ defects! {
     ProbeFaked => "only-ready-get-traffic",
     /// The table of a service is sent only every ten seconds.
     TableDelayed => "unrouted-before-stop",
+    /// The run counts as converged while the driver still has checks open.
+    ChecksIgnored => "converged-is-probed",
     /// The journal acknowledges a commit without intents before it has written it.
     PermitEarly => "work-follows-journal",
     /// A permit does not notice a takeover.

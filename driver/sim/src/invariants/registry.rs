@@ -268,7 +268,7 @@ const OF_JOURNAL: [Invariant; 1] = [invariant(
     quiescence::pauses_while_full,
 )];
 
-const OF_TRAFFIC: [Invariant; 2] = [
+const OF_TRAFFIC: [Invariant; 3] = [
     invariant(
         "only-ready-get-traffic",
         "traffic",
@@ -280,6 +280,12 @@ const OF_TRAFFIC: [Invariant; 2] = [
         "traffic",
         "a node leaves the table of its service before it is stopped",
         traffic::unrouted_before_stop,
+    ),
+    invariant(
+        "converged-is-probed",
+        "traffic",
+        "a run has converged only once this driver has probed each ready node without a failure",
+        traffic::converged_is_probed,
     ),
 ];
 

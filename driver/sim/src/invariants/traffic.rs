@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use driver_controller::snapshot::published::Snapshot;
-use reconciler_core::{effect::CommandKind, reconcile::serving};
+use reconciler_core::{desired::ProbeKind, effect::CommandKind, reconcile::serving};
 use tokio::sync::watch;
 
 use super::{
@@ -30,11 +30,18 @@ pub(crate) fn route(
     if is_delayed || !published.has_changed().unwrap_or(false) {
         return;
     }
-    let cluster = &published.borrow_and_update().cluster;
+    let snapshot = published.borrow_and_update();
+    let is_checked = !snapshot.verifying || sim.defect == Some(Defect::ChecksIgnored);
+    let is_converged =
+        snapshot.driving && snapshot.observed && is_checked && snapshot.standing().converged;
+
+    let cluster = &snapshot.cluster;
     let nodes = cluster.groups().flat_map(|(group, _)| serving(cluster, group));
     let routes = nodes.map(|(node, _)| Route {
         attempt: node.attempt.uuid,
         is_probed: node.policy.probes.readiness.is_some(),
+        is_vouched_for: is_converged
+            && node.probes().any(|(kind, ..)| kind == ProbeKind::Readiness),
     });
     (*sent_at, *table) = (now, routes.collect());
 }
@@ -58,6 +65,18 @@ pub(crate) fn only_ready_get_traffic(sim: &Simulation, event: &Event<'_>) -> Che
         unless(had_turn && sim.now() >= at + REPORT_MS, || {
             format!("{} gets traffic, although it was reported as not ready at {at}", life.slot)
         })?;
+    }
+    Ok(())
+}
+
+pub(crate) fn converged_is_probed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Stepped { process, .. } = event else { return Ok(()) };
+    for route in table(sim, *process).iter().filter(|route| route.is_vouched_for) {
+        let Some(life) = sim.truth.lives.get(&route.attempt) else { continue };
+        sim.coverage.count_if(*process > 0);
+
+        let is_probed = sim.history.answers.not_failed.contains(&(*process, route.attempt));
+        unless(!is_probed, || format!("the run has converged, but {} was not probed", life.slot))?;
     }
     Ok(())
 }

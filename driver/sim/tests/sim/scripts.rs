@@ -284,6 +284,8 @@ fn defects_of_traffic_are_found() {
     assert_found("probe-faked", script(&json!({"probed": true}), &json!({}), &steps));
     let steps = json!([[15, {"scale": ["web", 2]}], [16, {"stop": "web"}]]);
     assert_found("table-delayed", script(&json!({}), &json!({}), &steps));
+    let steps = json!([[40, crash()], [40, {"ill": ["web-0", 9000]}], [60, {"scale": ["web", 0]}]]);
+    assert_found("checks-ignored", script(&json!({"probed": true}), &json!({}), &steps));
 }
 
 /// The slots that waited for a permit of `rented` also counted as waiting for one of `strict`, where

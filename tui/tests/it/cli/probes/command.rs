@@ -40,6 +40,29 @@ fn reason(world: &World, slot: &str) -> String {
     node(&world.status(), slot)["reason"].as_str().unwrap_or_default().to_owned()
 }
 
+/// Neither the results of an earlier driver nor those of an earlier probe let `up` succeed.
+#[test]
+fn up_waits_for_a_result_of_the_present_probe() {
+    let mut world = World::new("");
+    let probe = by_file(&world, "readiness").replace("failures = 2", "failures = 100");
+    let file = web(1, LONG_RUNNING, &format!("[group.web.policy.probes]\n{probe}"));
+    world.write(&file);
+    mark(&world, "readiness", "web-0");
+    world.expect(0, &["up", "--yes"]);
+
+    unmark(&world, "readiness", "web-0");
+    world.expect(75, &["up", "--yes", "--timeout", "3s"]);
+    mark(&world, "readiness", "web-0");
+    world.drive();
+    world.expect(0, &["up", "--yes"]);
+
+    world.write(&file.replace("readiness.{slot}", "typo.{slot}"));
+    world.expect(75, &["up", "--yes", "--timeout", "3s"]);
+    mark(&world, "typo", "web-0");
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(node(&world.status(), "web-0")["attempt"], 1);
+}
+
 /// Startup is probed before readiness, and dependents wait for both. A node that becomes unready is
 /// not replaced.
 #[test]
