@@ -1,6 +1,9 @@
 //! Reads the Pods to which the cluster sends the traffic of a service.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use reconciler_model::id::{ResourceId, ResourceName, Uuid};
 use serde_json::Value;
@@ -13,6 +16,26 @@ use crate::{
     },
     context::Cluster,
 };
+
+const POLL: Duration = Duration::from_millis(200);
+
+/// Waits until the UIDs of the ready Pods behind `service` pass `is_enough`, or cannot be known. False if
+/// they still do not at `until`.
+pub(super) async fn wait(
+    cluster: &Cluster,
+    run: Uuid,
+    service: &ResourceName,
+    until: Instant,
+    is_enough: impl Fn(&BTreeSet<String>) -> bool,
+) -> Result<bool, ApiError> {
+    while ready(cluster, run, service).await?.is_some_and(|ready| !is_enough(&ready)) {
+        if Instant::now() >= until {
+            return Ok(false);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(true)
+}
 
 /// The UIDs of the ready Pods behind `service`. `None` if it is not here, or the Role cannot tell.
 pub(crate) async fn ready(

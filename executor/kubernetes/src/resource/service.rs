@@ -1,11 +1,11 @@
 //! A service of a group of Pods is also a Service, which selects the Pods that Levelhead has marked.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc};
 
 use executor_plugin::{BoxFuture, Defect, ResourceCall, ResourceHandler};
 use reconciler_model::{
     desired::ServiceSpec,
-    effect::EffectFailure,
+    effect::{EffectFailure, FailureClass},
     id::{GroupId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     resource::ResourceInspection,
@@ -14,13 +14,16 @@ use reconciler_model::{
 use serde_json::{Value, json};
 
 use super::{
-    drift, ingress,
+    drift, endpoints, ingress,
     owned::{Owned, handle, inspection, object_name},
 };
 use crate::{
     access::forward,
-    api::{client::SERVICES, error::invalid},
-    context::Cluster,
+    api::{
+        client::SERVICES,
+        error::{definite, invalid},
+    },
+    context::{Cluster, in_time},
     names,
 };
 
@@ -58,6 +61,7 @@ impl ResourceHandler for Services {
                 .map_err(|_none| invalid("the Service has no address"))?;
             let handle = handle(&name, SocketAddr::new(ip, port).to_string());
             let routed = ingress::ensure(&self.0, call, &name).await?;
+            await_endpoints(&self.0, call, spec).await?;
             let entries = handle.iter().map(|(key, value)| (key.to_owned(), value.to_owned()));
             Ok(ProviderMetadata::new(entries.chain(routed).collect_tree()))
         })
@@ -105,6 +109,24 @@ impl ResourceHandler for Services {
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {
         forward::known_address(&self.0, lease, port)
     }
+}
+
+/// A Pod that is ready already does not wait for a new Service, so the Service waits for the Pod.
+async fn await_endpoints(
+    cluster: &Cluster,
+    call: &ResourceCall,
+    spec: &ServiceSpec,
+) -> Result<(), EffectFailure> {
+    cluster.pods(call.run).listed().await?;
+    let is_done = |ready: &BTreeSet<String>| {
+        !ready.is_empty() || !cluster.traffic.has_target(cluster, call.run, spec)
+    };
+
+    let (name, until) = (&call.record.id.name, in_time(call.deadline));
+    if endpoints::wait(cluster, call.run, name, until, is_done).await? {
+        return Ok(());
+    }
+    Err(definite(FailureClass::Unavailable, "the cluster has given its Service no endpoints yet"))
 }
 
 fn selector(call: &ResourceCall, spec: &ServiceSpec) -> Value {

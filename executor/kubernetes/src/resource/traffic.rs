@@ -13,6 +13,7 @@ use executor_plugin::{BECOMING_READY, NOT_PASSED, ProbeCall};
 use executor_util::mutex::locked;
 use futures_util::future::try_join_all;
 use reconciler_model::{
+    desired::ServiceSpec,
     id::{GroupId, ResourceName, Uuid},
     observed::LeaseFacts,
     tree::CollectTree as _,
@@ -72,8 +73,12 @@ impl Traffic {
             let mark = self.mark(pod);
             let serves = serving.contains(pod.metadata.name.as_str());
 
+            // The cache may lack the last change, and somebody else may have made another.
+            let is_wrong =
+                mark.serves != serves || (pod.metadata.labels.serving == "true") != serves;
+
             // An early label stays, and becomes an ordinary one once the node is ready.
-            let is_due = if mark.is_early { serves } else { mark.serves != serves };
+            let is_due = if mark.is_early { serves } else { is_wrong };
             if is_due && mark.stopped.is_none() {
                 changes.push((pod, serves));
             }
@@ -115,13 +120,24 @@ impl Traffic {
             self.label(cluster, pod, false).await?;
         }
 
+        // A failure would make the probe count its successes again, so the cluster gets some time.
+        let (run, until) = (call.request.run, Instant::now() + call.timeout);
         for name in services {
-            let ready = endpoints::ready(cluster, call.request.run, &name).await?;
-            if ready.is_some_and(|ready| !ready.contains(&pod.metadata.uid)) {
+            let has_pod = |ready: &BTreeSet<String>| ready.contains(&pod.metadata.uid);
+            if !endpoints::wait(cluster, run, &name, until, has_pod).await? {
                 return Ok(Some(format!("its Pod is not among the endpoints of `{name}`")));
             }
         }
         Ok(unready)
+    }
+
+    /// True if the Service of `spec` should lead to a Pod.
+    pub(super) fn has_target(&self, cluster: &Cluster, run: Uuid, spec: &ServiceSpec) -> bool {
+        let group = names::label(spec.group.as_str());
+        let ready = cluster.pods(run).matching(|pod| {
+            pod.metadata.labels.group == group && pod.unready().is_none() && has_port(pod, spec)
+        });
+        ready.iter().any(|pod| self.mark(pod).serves)
     }
 
     /// Takes a Pod that is about to be stopped out of its Services, and waits until that applies.
@@ -194,13 +210,14 @@ impl Traffic {
     }
 }
 
-/// The services that can lead to `pod`. One of an earlier release may lack the port of a new service.
+/// The services that can lead to `pod`.
 fn services_of(cluster: &Cluster, group: &GroupId, pod: &Pod) -> Vec<ResourceName> {
-    let Some((shape, identity)) = cluster.shape().zip(Identity::of(&pod.metadata)) else {
-        return Vec::new();
-    };
-
-    let ports = &identity.endpoint.ports;
-    let own = shape.services().filter(|(_, it)| it.group == *group && ports.contains_key(&it.port));
+    let Some(shape) = cluster.shape() else { return Vec::new() };
+    let own = shape.services().filter(|(_, spec)| spec.group == *group && has_port(pod, spec));
     own.map(|(name, _)| name.clone()).collect()
+}
+
+/// A Pod of an earlier release may lack the port of a new service.
+fn has_port(pod: &Pod, spec: &ServiceSpec) -> bool {
+    Identity::of(&pod.metadata).is_some_and(|it| it.endpoint.ports.contains_key(&spec.port))
 }

@@ -121,6 +121,11 @@ impl Services {
         if let ResourceSpec::Service(spec) = Arc::make_mut(&mut call.record.spec) {
             spec.listen.set_port(port);
         }
+
+        // The provider checks that its service leads to the nodes, so it must know them first.
+        if let Some(view) = self.view() {
+            self.route_native(&view, &call.record.id.name).await;
+        }
         let handle = handler.ensure(&call).await?;
         let entries =
             handle.iter().map(|(key, value)| (format!("{PREFIX}{key}"), value.to_owned()));

@@ -94,6 +94,12 @@ successes = 3
         cluster.kubectl(&format!("exec {pod} -- touch /tmp/well"));
         world.until_state("converged");
         assert_eq!(selected(cluster), pod);
+
+        // The driver restores a label that somebody has removed.
+        cluster.kubectl(&format!("label pod {pod} levelhead/serving-"));
+        until_true("it has its label", || {
+            cluster.pod("web-0")["metadata"]["labels"]["levelhead/serving"] == "true"
+        });
         world.expect(0, &["down", "--yes"]);
     });
 }

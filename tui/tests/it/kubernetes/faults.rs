@@ -109,6 +109,26 @@ fn a_bare_pod_is_not_ready_until_it_is_among_the_endpoints() {
 }
 
 #[test]
+fn a_service_that_is_added_to_ready_pods_waits_for_its_endpoints() {
+    alone_in_cluster(|cluster| {
+        let file = format!("{}boot.hostname = 'web'\n", servers(1, "blue"));
+        let world = world(&file.replace("[service.web]\n", ""));
+        world.expect(0, &["up", "--yes"]);
+
+        let frozen = Frozen::new("kube-controller-manager");
+        write(&world, &file);
+        world.expect(75, &["up", "--yes", "--timeout", "10s"]);
+
+        drop(frozen);
+        world.expect(0, &["up", "--yes"]);
+        let address = service_address(cluster, "it-web");
+        assert_eq!(until("the Service answers", || fetch(&address)), "blue");
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}
+
+#[test]
 fn a_frozen_kubelet_keeps_its_pods_unless_forced() {
     alone_in_cluster(|cluster| {
         let group = format!("{}boot.stop_grace = \"1s\"\n", servers(2, "blue"));
