@@ -72,8 +72,7 @@ impl Operator {
         if self.pending.is_some() || !driver.first_round_over() {
             return;
         }
-        // Nothing runs until the `up` of a recovery succeeds, so a person waits for room on the disk.
-        if driver.is_paused() && self.shared.with(|sim| sim.recovery.awaits_up) {
+        if driver.is_paused() && self.waits_for_disk() {
             return;
         }
         let (command, settles) =
@@ -91,6 +90,14 @@ impl Operator {
         } else {
             self.change(&command, driver)
         };
+    }
+
+    /// True if a person repeats the command once the disk has room. Nothing runs until the `up` of a
+    /// recovery succeeds, and the invariants count a host as open from when `uncordon` is sent.
+    fn waits_for_disk(&self) -> bool {
+        self.shared.with(|sim| {
+            sim.recovery.awaits_up || matches!(sim.requests.front(), Some(Command::Uncordon(_)))
+        })
     }
 
     fn poll_response(&mut self, pending: Pending) -> Option<Pending> {
@@ -165,7 +172,7 @@ impl Operator {
         if refusal.kind == RefusalKind::Stale && self.tries < TRIES {
             return;
         }
-        if refusal.kind == RefusalKind::Journal && self.shared.with(|sim| sim.recovery.awaits_up) {
+        if refusal.kind == RefusalKind::Journal && self.waits_for_disk() {
             return;
         }
         self.done(&format!("refused ({})", refusal.message));
