@@ -132,6 +132,24 @@ fn an_old_pod_needs_no_service_whose_port_it_lacks() {
 }
 
 #[test]
+fn a_wrong_probe_is_an_update_that_is_rolled_back() {
+    in_cluster(|cluster| {
+        let keys = format!("{READINESS}\nboot.hostname = 'web'\n");
+        let mut world = world(&site("blue", &keys));
+        world.drive();
+        world.until_state("converged");
+        let pod = until_selected(cluster);
+
+        let probe = "policy.probes.liveness = { exec = 'false', interval = '1s', failures = 1 }";
+        let next = site("blue", &format!("{keys}{probe}"));
+        write(&world, &next.replace("observation =", "progress_deadline = '20s', observation ="));
+        world.expect(72, &["up", "--yes"]);
+        until_true("only the old Pod serves", || selected(cluster) == pod);
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
 fn a_node_with_an_agent_is_ready_only_while_its_pod_is() {
     let Some(program) = static_binary::program() else { return };
     in_cluster(|cluster| {

@@ -10,7 +10,7 @@ use alloc::{
 
 use crate::{
     desired::{
-        ClusterShape, JoinMode, NodeSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions,
+        ClusterShape, GroupKind, JoinMode, NodeSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions,
         RestartPolicy, RunNodeGroupSpec,
     },
     id::GroupId,
@@ -59,13 +59,14 @@ impl ClusterShape {
     /// The shape of a file, with a new revision for each group whose Pods in `live` would otherwise be
     /// probed or restarted by outdated terms.
     ///
-    /// A Pod's probes cannot change. As an update, a wrong one is also rolled back while old Pods serve.
+    /// A kubelet's probes cannot change. As an update, a wrong one is also rolled back while old Pods serve,
+    /// so the same goes for bare Pods.
     #[must_use]
     pub(in crate::desired) fn with_probes_deployed(self, file: &Self, live: &Self) -> Self {
         let mut edited = Vec::new();
         for old in live.groups().filter(|old| self.is_on_cluster(&old.group)) {
             let Some(new) = self.group(&old.group) else { continue };
-            if new.revision != old.revision || live.needs_driver(old).is_some() {
+            if new.revision != old.revision || old.policy.kind == GroupKind::Job {
                 continue;
             }
 
@@ -77,7 +78,8 @@ impl ClusterShape {
             let has_same_probes = ProbeKind::ALL
                 .into_iter()
                 .all(|kind| self.declared_probe(new, kind) == live.declared_probe(old, kind));
-            if !has_same_probes || self.needs_driver(new).is_some() {
+            let becomes_bare = live.needs_driver(old).is_none() && self.needs_driver(new).is_some();
+            if !has_same_probes || becomes_bare {
                 edited.push(&old.group);
             }
         }
