@@ -1,6 +1,11 @@
 //! A service of a group of Pods is also a Service, which selects the Pods that Levelhead has marked.
 
-use std::{collections::BTreeSet, net::SocketAddr, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use executor_plugin::{BoxFuture, Defect, ResourceCall, ResourceHandler};
 use reconciler_model::{
@@ -15,17 +20,20 @@ use serde_json::{Value, json};
 
 use super::{
     drift, endpoints, ingress,
-    owned::{Owned, handle, inspection, object_name},
+    owned::{Owned, handle, inspection, is_being_removed, object_name},
 };
 use crate::{
     access::forward,
     api::{
         client::SERVICES,
-        error::{definite, invalid},
+        error::{ApiError, definite, invalid},
     },
     context::{Cluster, in_time},
     names,
 };
+
+/// The time that an inspection gives a cluster to list a ready Pod among the endpoints of a Service.
+const ENDPOINTS_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) struct Services(pub(crate) Arc<Cluster>);
 
@@ -61,7 +69,12 @@ impl ResourceHandler for Services {
                 .map_err(|_none| invalid("the Service has no address"))?;
             let handle = handle(&name, SocketAddr::new(ip, port).to_string());
             let routed = ingress::ensure(&self.0, call, &name).await?;
-            await_endpoints(&self.0, call, spec).await?;
+
+            // A Pod that is ready already does not wait for a new Service, so the Service waits for it.
+            if !has_endpoints(&self.0, call, in_time(call.deadline)).await? {
+                let why = "the cluster gives its Service no endpoints, although it has ready Pods";
+                return Err(definite(FailureClass::Unavailable, why));
+            }
             let entries = handle.iter().map(|(key, value)| (key.to_owned(), value.to_owned()));
             Ok(ProviderMetadata::new(entries.chain(routed).collect_tree()))
         })
@@ -78,10 +91,12 @@ impl ResourceHandler for Services {
                 _ => Value::Null,
             };
 
-            inspection(match owned.is_intact(call, &name, &wanted).await {
-                Ok(true) => ingress::is_whole(&self.0, call, &name).await,
-                other => other,
-            })
+            let is_whole = async {
+                Ok(owned.is_intact(call, &name, &wanted).await?
+                    && ingress::is_whole(&self.0, call, &name).await?
+                    && has_endpoints(&self.0, call, Instant::now() + ENDPOINTS_WAIT).await?)
+            };
+            inspection(is_whole.await)
         })
     }
 
@@ -111,22 +126,22 @@ impl ResourceHandler for Services {
     }
 }
 
-/// A Pod that is ready already does not wait for a new Service, so the Service waits for the Pod.
-async fn await_endpoints(
+/// False if the Service should lead to a Pod, but still leads to none at `until`.
+async fn has_endpoints(
     cluster: &Cluster,
     call: &ResourceCall,
-    spec: &ServiceSpec,
-) -> Result<(), EffectFailure> {
+    until: Instant,
+) -> Result<bool, ApiError> {
+    let (shape, name) = (cluster.shape(), &call.record.id.name);
+    let is_wanted = shape.is_some_and(|shape| shape.resources().contains_key(&call.record.id));
+    let spec = call.record.spec.as_service().filter(|_| is_wanted && !is_being_removed(call));
+    let Some(spec) = spec else { return Ok(true) };
+
     cluster.pods(call.run).listed().await?;
     let is_done = |ready: &BTreeSet<String>| {
         !ready.is_empty() || !cluster.traffic.has_target(cluster, call.run, spec)
     };
-
-    let (name, until) = (&call.record.id.name, in_time(call.deadline));
-    if endpoints::wait(cluster, call.run, name, until, is_done).await? {
-        return Ok(());
-    }
-    Err(definite(FailureClass::Unavailable, "the cluster has given its Service no endpoints yet"))
+    endpoints::wait(cluster, call.run, name, until, is_done).await
 }
 
 fn selector(call: &ResourceCall, spec: &ServiceSpec) -> Value {

@@ -123,6 +123,13 @@ fn a_service_that_is_added_to_ready_pods_waits_for_its_endpoints() {
         world.expect(0, &["up", "--yes"]);
         let address = service_address(cluster, "it-web");
         assert_eq!(until("the Service answers", || fetch(&address)), "blue");
+
+        // Nor is a Service whole that has lost them.
+        let frozen = Frozen::new("kube-controller-manager");
+        cluster.kubectl("delete endpointslices -l kubernetes.io/service-name=it-web");
+        world.expect(75, &["up", "--yes", "--timeout", "15s"]);
+        drop(frozen);
+        world.expect(0, &["up", "--yes"]);
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
     });
