@@ -388,6 +388,12 @@ impl OutstandingView {
         self.kind == OutstandingKind::Expired
     }
 
+    /// True if a node counts as ready, but has yet to pass a probe under this driver.
+    #[doc(hidden)]
+    pub fn is_recheck(&self) -> bool {
+        self.kind == OutstandingKind::Other && self.waits_for == WaitsForView::Itself
+    }
+
     /// The group of a subject that is a slot, or else the subject.
     pub fn group(&self) -> Option<GroupId> {
         group_of(&self.subject)

@@ -7,7 +7,7 @@ use std::{
 };
 
 use checkpoint::model::record::ShapeSource;
-use driver_operations::{history::History, metrics::Totals};
+use driver_operations::{history::History, metrics::Totals, rollback::Check};
 use driver_planner::warnings::as_drift;
 use driver_protocol::{DriftView, DriverView, FileView, OrphanView, RunState};
 use reconciler_core::{
@@ -75,10 +75,13 @@ pub struct Snapshot {
     /// True while an inspection, a queued fact or a next step may still change the state.
     #[doc(hidden)]
     pub in_progress: bool,
-    /// True while a rollback or an inherited readiness is being verified, or a changed config file is
-    /// about to be applied.
+    /// True while a rollback or a node's health is being verified, or a changed config file is about to
+    /// be applied.
     #[doc(hidden)]
     pub verifying: bool,
+    /// The probes that have no result yet under this driver, or in their present form.
+    #[doc(hidden)]
+    pub unconfirmed: Vec<Check>,
     /// True while a request waits for a listing or an inspection.
     #[doc(hidden)]
     pub has_waiting_plans: bool,
@@ -129,6 +132,7 @@ impl Snapshot {
             gateways: None,
             in_progress: false,
             verifying: false,
+            unconfirmed: Vec::new(),
             has_waiting_plans: false,
             observed: false,
             driving: false,

@@ -19,7 +19,7 @@ use reconciler_core::{
         Outstanding, OutstandingResource, Pass, Rule, Wait, Waits, WaitsFor, Why, decide,
         held_back, ready_on,
     },
-    redact::arguments,
+    redact::{Redacted, arguments},
 };
 
 use super::{
@@ -83,6 +83,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         .map(|one| outstanding(snapshot, &pass.waits, one));
     let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
     let items = items.chain(driver_planner::listings::outstanding(cluster));
+    let items = items.chain(unconfirmed(snapshot));
     RunView {
         schema: VIEW_SCHEMA,
         run: shape.run.clone(),
@@ -284,6 +285,24 @@ fn outstanding(snapshot: &Snapshot, waits: &Waits, one: &Outstanding) -> Outstan
         way_out: one.way_out.clone(),
         releases: None,
     }
+}
+
+/// One item for each group with ready nodes whose probes are awaited. It names one that has failed, if any.
+fn unconfirmed(snapshot: &Snapshot) -> impl Iterator<Item = OutstandingView> {
+    let groups = snapshot.unconfirmed.chunk_by(|one, other| one.slot.group == other.slot.group);
+    groups.filter_map(|checks| {
+        let probes = checks.iter().filter_map(|check| {
+            let node = snapshot.cluster.record(&check.slot)?.of_attempt(check.attempt)?;
+            let status = node.probe_status(check.probe?).cloned().unwrap_or_default();
+            node.is_ready().then_some((&check.slot, check.probe?, status))
+        });
+        let (slot, kind, status) = probes.max_by_key(|(.., status)| status.failures)?;
+
+        let said = if status.failures > 0 { status.said } else { Redacted::default() };
+        let why = Why::Rung(Rule::AwaitProbe(kind, status.verdict, said)).to_string();
+        let item = OutstandingView::for_operator(slot.to_string(), OutstandingKind::Other, why);
+        Some(OutstandingView { waits_for: WaitsForView::Itself, ..item })
+    })
 }
 
 fn outstanding_resource(one: OutstandingResource) -> OutstandingView {

@@ -272,8 +272,9 @@ impl EventLoop {
         snapshot.store_warning = outage.or_else(|| self.store.warning()).map(Arc::new);
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
+        snapshot.unconfirmed = self.probes.unconfirmed();
         snapshot.verifying |=
-            self.reload.is_pending() || self.delays_exit() || self.probes.is_verifying();
+            self.reload.is_pending() || self.delays_exit() || !snapshot.unconfirmed.is_empty();
         snapshot.observed = self.first_round_over();
         for feature in self.cx.features.all().iter() {
             feature.publish(&self.cx, &mut snapshot);

@@ -65,10 +65,12 @@ impl Probes {
         self.schedule.next_at().into_iter().chain(self.joining.next_at()).min()
     }
 
-    /// True until each node that was ready for an earlier driver, or by an earlier probe, has passed
-    /// again or has lost its readiness. A probe that cannot run holds nothing back.
-    pub(crate) fn is_verifying(&self) -> bool {
-        self.schedule.has_inherited()
+    /// The probes without whose result the run has not converged. One that cannot run is not awaited.
+    pub(crate) fn unconfirmed(&self) -> Vec<Check> {
+        let targets = self.schedule.unconfirmed().cloned();
+        targets
+            .map(|it| Check { slot: it.slot, attempt: it.attempt, probe: Some(it.kind) })
+            .collect()
     }
 
     /// Ignores failures of the probes in progress, because the driver was paused while they ran.

@@ -12,7 +12,7 @@ use std::{
 use reconciler_core::{
     desired::{Probe, ProbeKind},
     id::{AttemptId, LogicalNodeId, SessionId},
-    observed::{NodeRecord, ProviderMetadata},
+    observed::{NodeRecord, ProbeVerdict, ProviderMetadata},
     time::{Millis, Timestamp},
 };
 use tokio::time::Instant;
@@ -47,8 +47,8 @@ pub(super) struct ProbeSchedule {
     entries: BTreeMap<LogicalNodeId, Entries>,
     /// The probes that are not running, ordered by due time.
     due: BTreeSet<(Instant, ProbeTarget)>,
-    /// The readiness probes that count as passing only by an earlier driver's or an earlier probe's results.
-    inherited: BTreeSet<ProbeTarget>,
+    /// The probes that must run without a failure before the run counts as converged.
+    unconfirmed: BTreeSet<ProbeTarget>,
 }
 
 impl ProbeSchedule {
@@ -83,13 +83,11 @@ impl ProbeSchedule {
                 let same = known.remove(&(attempt, kind));
                 let same = same.filter(|r| r.session == session && *r.probe == **probe);
 
-                if kind == ProbeKind::Readiness {
-                    let target = ProbeTarget { slot: slot.clone(), attempt, kind };
-                    if !one.passes(kind) {
-                        self.inherited.remove(&target);
-                    } else if same.is_none() && first <= now {
-                        self.inherited.insert(target);
-                    }
+                let target = ProbeTarget { slot: slot.clone(), attempt, kind };
+                if one.verdict(kind) == ProbeVerdict::Failing {
+                    self.unconfirmed.remove(&target);
+                } else if same.is_none() && needs_confirmation(one, kind, first, now) {
+                    self.unconfirmed.insert(target);
                 }
 
                 let entry = same.unwrap_or_else(|| {
@@ -112,7 +110,7 @@ impl ProbeSchedule {
         }
         for ((attempt, kind), entry) in known {
             let target = ProbeTarget { slot: slot.clone(), attempt, kind };
-            self.inherited.remove(&target);
+            self.unconfirmed.remove(&target);
             self.due.remove(&(entry.at, target));
         }
         if !entries.is_empty() {
@@ -120,15 +118,14 @@ impl ProbeSchedule {
         }
     }
 
-    /// True while a node counts as ready by results that may be outdated.
-    pub(super) fn has_inherited(&self) -> bool {
-        !self.inherited.is_empty()
+    pub(super) fn unconfirmed(&self) -> impl Iterator<Item = &ProbeTarget> {
+        self.unconfirmed.iter()
     }
 
-    /// Notes that `probe` has run without a failure. True if it was the last with an inherited verdict.
+    /// Notes that `probe` has run without a failure. True if convergence was waiting for that.
     pub(super) fn confirm(&mut self, target: &ProbeTarget, probe: &Probe) -> bool {
         let is_current = self.entry(target).is_some_and(|entry| *entry.probe == *probe);
-        is_current && self.inherited.remove(target) && self.inherited.is_empty()
+        is_current && self.unconfirmed.remove(target)
     }
 
     fn entry(&mut self, target: &ProbeTarget) -> Option<&mut Entry> {
@@ -191,6 +188,24 @@ impl ProbeSchedule {
     pub(super) fn mark_interrupted(&mut self) {
         for entry in self.entries.values_mut().flat_map(BTreeMap::values_mut) {
             entry.interrupted = entry.running;
+        }
+    }
+}
+
+/// True if a probe that is new to this driver, and is due at `first`, may show that the node's health is
+/// not what its record says. That comes from an earlier driver, or from an earlier probe.
+fn needs_confirmation(
+    record: &NodeRecord,
+    kind: ProbeKind,
+    first: Timestamp,
+    now: Timestamp,
+) -> bool {
+    match kind {
+        ProbeKind::Startup => false,
+        ProbeKind::Readiness => record.passes(kind),
+        // A wrong probe also ends the node's successors. Its initial delay may last for minutes.
+        ProbeKind::Liveness => {
+            first <= now && (record.stage.is_ready() || record.revived_within(now) > 0)
         }
     }
 }

@@ -133,6 +133,10 @@ pub(super) async fn run(
             // A pending inspection can leave the run held without another pass, so do not wait for
             // one.
             RunState::Converging if is_blocked(&view) => seen = None,
+            // Nor does a probe that passes again cause one.
+            RunState::Converging if view.outstanding.iter().any(OutstandingView::is_recheck) => {
+                seen = None;
+            }
             RunState::Converging | RunState::Unattended => seen = Some(view.pass),
         }
         tokio::time::sleep(poll_interval(view.nodes.len())).await;

@@ -157,6 +157,9 @@ fn are_ready(names: &[GroupId], view: &RunView) -> Result<bool, Failure> {
 
         let done = group.ready.max(group.completed.unwrap_or(0));
         are_ready &= done >= group.want.saturating_sub(group.off) || view.awaits_schedule(group);
+
+        let mut rechecks = view.outstanding.iter().filter(|one| one.is_recheck());
+        are_ready &= rechecks.all(|one| one.group().as_ref() != Some(name));
     }
     Ok(are_ready)
 }

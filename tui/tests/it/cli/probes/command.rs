@@ -58,9 +58,23 @@ fn up_waits_for_a_result_of_the_present_probe() {
 
     world.write(&file.replace("readiness.{slot}", "typo.{slot}"));
     world.expect(75, &["up", "--yes", "--timeout", "3s"]);
+    world.expect(75, &["wait", "web", "--timeout", "1s"]);
+    until_true("it says why", || world.run(&["status"]).out.contains("the command exited with 1"));
     mark(&world, "typo", "web-0");
     world.expect(0, &["up", "--yes"]);
     assert_eq!(node(&world.status(), "web-0")["attempt"], 1);
+}
+
+#[test]
+fn up_does_not_succeed_with_a_liveness_probe_that_ends_every_node() {
+    let mut world = World::new("");
+    world.write(&web(1, LONG_RUNNING, ""));
+    world.drive();
+    world.expect(0, &["up", "--yes"]);
+
+    let probe = by_file(&world, "liveness");
+    world.write(&web(1, LONG_RUNNING, &format!("[group.web.policy.probes]\n{probe}")));
+    world.expect(72, &["up", "--yes"]);
 }
 
 /// Startup is probed before readiness, and dependents wait for both. A node that becomes unready is
