@@ -4,7 +4,11 @@
 //! lost the exit status. So the command is started through `sh`, which sets the variables, prints
 //! the process ids and reports the status. An image without a shell runs the command directly.
 
-use std::{fmt::Write as _, time::Duration};
+use std::{
+    fmt::Write as _,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use executor_plugin::{ExecInput, ExecIo, ExecOutput, TerminalSize};
 use futures_util::SinkExt as _;
@@ -29,6 +33,9 @@ use crate::{
 const BUFFER: usize = 64 * 1024;
 /// The longest time for which output is held back because it may be the start of the exit report.
 const HOLD: Duration = Duration::from_secs(2);
+/// The silence after the exit report that ends the output. The runtime may lose an early end of the
+/// input, and the shell then never closes its streams.
+const LINGER: Duration = Duration::from_secs(5);
 const LOST: &str = "the connection ended before the command's exit status arrived, so its result is \
     unknown and it may still run";
 
@@ -74,12 +81,7 @@ pub(crate) async fn run(
     }
     let (stderr, exited) = (process.stderr(), Notify::new());
     let input = forward_input(&mut process, command.terminal, &mut io.input, &exited);
-    let output = async {
-        tokio::join!(
-            copy_stdout(stdout, &mut report, &exited, &io.output),
-            copy_stderr(stderr, &io.output)
-        )
-    };
+    let output = copy_output(stdout, stderr, &mut report, &exited, &io.output);
     let ending = async {
         io.stop.requested(&io.output).await;
         let Some(ids) = ids else { return Ok(()) };
@@ -91,7 +93,7 @@ pub(crate) async fn run(
         limited(status_of(&mut killer)).await.map(drop)
     };
     tokio::select! {
-        _ = output => {}
+        () = output => {}
         () = input => {}
         ended = ending => return ended.map(|()| ExitStatus::Unknown),
     }
@@ -237,6 +239,22 @@ async fn piece(from: Option<&mut (impl AsyncRead + Unpin)>) -> Option<Vec<u8>> {
     matches!(from?.read_buf(&mut bytes).await, Ok(1..)).then_some(bytes)
 }
 
+/// Passes on both streams until they end, or fall silent after the exit report.
+async fn copy_output(
+    stdout: Option<impl AsyncRead + Unpin>,
+    stderr: Option<impl AsyncRead + Unpin>,
+    report: &mut ExitReport,
+    exited: &Notify,
+    to: &mpsc::Sender<ExecOutput>,
+) {
+    let is_over = AtomicBool::new(false);
+    let stdout = async {
+        copy_stdout(stdout, report, exited, to).await;
+        is_over.store(report.code().is_some(), Ordering::Relaxed);
+    };
+    tokio::join!(stdout, copy_stderr(stderr, &is_over, to));
+}
+
 /// Passes on the output without the exit report, and announces that report.
 async fn copy_stdout(
     mut from: Option<impl AsyncRead + Unpin>,
@@ -246,8 +264,11 @@ async fn copy_stdout(
 ) {
     loop {
         let next = piece(from.as_mut());
-        let next =
-            if report.is_holding() { timeout(HOLD, next).await.ok() } else { Some(next.await) };
+        let next = match report.code() {
+            Some(_) => Some(timeout(LINGER, next).await.unwrap_or_default()),
+            None if report.is_holding() => timeout(HOLD, next).await.ok(),
+            None => Some(next.await),
+        };
         let has_ended = matches!(next, Some(None));
         let bytes = match next.flatten() {
             Some(bytes) => report.filter(bytes),
@@ -266,9 +287,17 @@ async fn copy_stdout(
     }
 }
 
-async fn copy_stderr(mut from: Option<impl AsyncRead + Unpin>, to: &mpsc::Sender<ExecOutput>) {
-    while let Some(bytes) = piece(from.as_mut()).await {
-        drop(to.send(ExecOutput::Stderr(bytes)).await);
+async fn copy_stderr(
+    mut from: Option<impl AsyncRead + Unpin>,
+    is_over: &AtomicBool,
+    to: &mpsc::Sender<ExecOutput>,
+) {
+    loop {
+        match timeout(LINGER, piece(from.as_mut())).await {
+            Ok(Some(bytes)) => drop(to.send(ExecOutput::Stderr(bytes)).await),
+            Err(_silent) if !is_over.load(Ordering::Relaxed) => {}
+            Ok(None) | Err(_) => return,
+        }
     }
 }
 
@@ -371,6 +400,31 @@ mod tests {
             let body = format!("trap '{trap}' TERM; echo; while :; do sleep 0.1; done");
             assert_eq!(run_here(&body, Some(Duration::from_secs(seconds))).await.0, code, "{trap}");
         }
+    }
+
+    #[tokio::test]
+    async fn the_output_ends_although_the_end_of_the_input_never_arrives() {
+        let argv = shell("echo out; echo err >&2; exit 7".to_owned());
+        let command =
+            Command { pod: "", argv: &argv, env: &[], terminal: None, grace: Duration::ZERO };
+        let mut report = ExitReport::new(Uuid::from_bytes([7; 16]));
+        let mut sh = tokio::process::Command::new("sh");
+        sh.args(["-c", &script(&command, &report)]).kill_on_drop(true);
+        let mut child =
+            sh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+
+        let (mut stdout, stderr) = (child.stdout.take(), child.stderr.take());
+        first_line(stdout.as_mut()).await.unwrap();
+        let ((sender, mut pieces), exited) = (mpsc::channel(8), Notify::new());
+        let output = copy_output(stdout, stderr, &mut report, &exited, &sender);
+        timeout(Duration::from_mins(2), output).await.unwrap();
+
+        let mut texts = Vec::new();
+        while let Ok(ExecOutput::Stdout(bytes) | ExecOutput::Stderr(bytes)) = pieces.try_recv() {
+            texts.push(String::from_utf8(bytes).unwrap());
+        }
+        texts.sort();
+        assert_eq!((report.code(), texts.concat().as_str()), (Some(7), "err\nout\n"));
     }
 
     #[tokio::test]
