@@ -237,6 +237,7 @@ impl EventLoop {
                 feature.take_over(self);
             }
             self.adopt_workloads();
+            self.publisher.mark_stale();
         }
 
         let now = Instant::now();
