@@ -72,7 +72,7 @@ class LaunchAgent(Mac):
         super().setUp()
         self.file.write_text(
             f'run = "shop"\nuuid = "{uuid.uuid4()}"\n[service.web]\nlisten = 8080\n[group.web]\ncount = 1\n'
-            'boot.command = "python3 -m http.server {port}"\nboot.ports = ["http"]\n'
+            'boot.command = "python3 -m http.server -d / {port}"\nboot.ports = ["http"]\n'
             'policy.probes.readiness.http = "/"\n'
         )
         self.sh("levelhead up -d --yes")
