@@ -275,9 +275,13 @@ impl EventLoop {
         snapshot.unconfirmed = self.probes.unconfirmed();
         snapshot.verifying |=
             self.reload.is_pending() || self.delays_exit() || !snapshot.unconfirmed.is_empty();
+
         // A driver that is paused from its start has not scheduled its probes yet.
-        let has_probes = || controller.shape().groups().any(|it| !it.policy.probes.is_empty());
-        snapshot.verifying |= controller.is_driving() && !self.adopted && has_probes();
+        if controller.is_driving() && !self.adopted {
+            let mut groups = controller.shape().groups();
+            snapshot.verifying |= groups.any(|group| !group.policy.probes.is_empty());
+        }
+
         snapshot.observed = self.first_round_over();
         for feature in self.cx.features.all().iter() {
             feature.publish(&self.cx, &mut snapshot);

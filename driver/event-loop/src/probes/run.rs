@@ -69,7 +69,7 @@ impl Probes {
     pub(crate) fn unconfirmed(&self) -> Vec<Check> {
         let targets = self.schedule.unconfirmed().cloned();
         targets
-            .map(|it| Check { slot: it.slot, attempt: it.attempt, probe: Some(it.kind) })
+            .map(|ProbeTarget { slot, attempt, kind }| Check { slot, attempt, probe: Some(kind) })
             .collect()
     }
 

@@ -212,7 +212,8 @@ fn needs_confirmation(
 
 /// The readiness probe of such a Pod opens it to traffic, so it must wait for `post_start`.
 fn is_starting_bare_pod(record: &NodeRecord) -> bool {
-    let heals = record.stage.workload().and_then(|it| it.get(ProviderMetadata::SELF_HEALING));
+    let workload = record.stage.workload();
+    let heals = workload.and_then(|workload| workload.get(ProviderMetadata::SELF_HEALING));
     !record.stage.is_ready() && is_pod(record) && heals.is_none()
 }
 

@@ -132,7 +132,8 @@ impl Probes {
         let target = ProbeTarget { slot, attempt, kind };
 
         let record = cx.controller.cluster().record(&target.slot);
-        let pod = record.and_then(|record| record.of_attempt(attempt)).filter(|it| is_pod(it));
+        let node = record.and_then(|record| record.of_attempt(attempt));
+        let pod = node.filter(|node| is_pod(node));
         match pod.and_then(|pod| probing(cx.controller.shape(), &target, pod)) {
             Some(probing) if probing.session == session && probing.probe == probe => {
                 cx.dispatcher.report_with_verdict(probing, answer);

@@ -132,7 +132,7 @@ async fn has_endpoints(
     call: &ResourceCall,
     until: Instant,
 ) -> Result<bool, ApiError> {
-    let (shape, name) = (cluster.shape(), &call.record.id.name);
+    let shape = cluster.shape();
     let is_wanted = shape.is_some_and(|shape| shape.resources().contains_key(&call.record.id));
     let spec = call.record.spec.as_service().filter(|_| is_wanted && !is_being_removed(call));
     let Some(spec) = spec else { return Ok(true) };
@@ -141,7 +141,7 @@ async fn has_endpoints(
     let is_done = |ready: &BTreeSet<String>| {
         !ready.is_empty() || !cluster.traffic.has_target(cluster, call.run, spec)
     };
-    endpoints::wait(cluster, call.run, name, until, is_done).await
+    endpoints::wait(cluster, call.run, &call.record.id.name, until, is_done).await
 }
 
 fn selector(call: &ResourceCall, spec: &ServiceSpec) -> Value {
