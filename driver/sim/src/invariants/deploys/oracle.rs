@@ -131,6 +131,8 @@ pub(crate) struct Oracle {
     pub(super) entries: Vec<Entry>,
     /// The content of the file at the last `up`.
     sent: BTreeMap<String, Content>,
+    /// The run's variable before the last change that did not overtake an unfinished `env set`.
+    accepted_variable: Option<u32>,
     /// The number of entries at the last reading of the driver's reports.
     read_entries: usize,
     read_numbers: BTreeSet<u64>,
@@ -331,10 +333,23 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     let is_temporary = matches!(request, Request::Rollback { to: Some(_), .. })
         && has_same_code(&before, &after)
         && written.shape.map(values) == Some(values(&row.shape));
-    if let Some((_, service)) = changed.filter(|_| !is_temporary) {
+    let was_unfinished = written.shape.is_some_and(has_unfinished_variables);
+    if !was_unfinished {
+        sim.truth.oracle.accepted_variable = sim.config.as_ref().and_then(|config| config.variable);
+    }
+
+    if is_temporary {
+        // The value of an unfinished `env set` has never been the run's own, and is withdrawn.
+        follow_variable(sim, sim.truth.oracle.accepted_variable);
+    } else if let Some((_, service)) = changed {
         follow_variable(sim, service.content.variable);
     }
     sim.truth.oracle.push(request, before, after);
+}
+
+fn has_unfinished_variables(shape: &ClusterShape) -> bool {
+    let staged = shape.origin().releases.values.staged.as_ref();
+    staged.is_some_and(|values| values.variables.is_some())
 }
 
 fn request_of(sim: &Simulation, written: &Written<'_>) -> Request {
