@@ -287,7 +287,8 @@ fn outstanding(snapshot: &Snapshot, waits: &Waits, one: &Outstanding) -> Outstan
     }
 }
 
-/// One item for each group with ready nodes whose probes are awaited. It names one that has failed, if any.
+/// One item for each group with ready nodes whose probes are awaited. It names one that has failed or
+/// could not run, if any.
 fn unconfirmed(snapshot: &Snapshot) -> impl Iterator<Item = OutstandingView> {
     let groups = snapshot.unconfirmed.chunk_by(|one, other| one.slot.group == other.slot.group);
     groups.filter_map(|checks| {
@@ -296,9 +297,11 @@ fn unconfirmed(snapshot: &Snapshot) -> impl Iterator<Item = OutstandingView> {
             let status = node.probe_status(check.probe?).cloned().unwrap_or_default();
             node.is_ready().then_some((&check.slot, check.probe?, status))
         });
-        let (slot, kind, status) = probes.max_by_key(|(.., status)| status.failures)?;
+        let (slot, kind, status) =
+            probes.max_by_key(|(.., status)| (status.failures, status.trouble.is_some()))?;
 
-        let said = if status.failures > 0 { status.said } else { Redacted::default() };
+        let failure = if status.failures > 0 { status.said } else { Redacted::default() };
+        let said = status.trouble.unwrap_or(failure);
         let why = Why::Rung(Rule::AwaitProbe(kind, status.verdict, said)).to_string();
         let item = OutstandingView::for_operator(slot.to_string(), OutstandingKind::Other, why);
         Some(OutstandingView { waits_for: WaitsForView::Itself, ..item })

@@ -10,7 +10,7 @@ use executor_dispatch::{Detail, Probing};
 use executor_plugin::{BECOMING_READY, INDIRECT_PORTS};
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
-    desired::{ClusterShape, JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
+    desired::{ClusterShape, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     fold::Fact,
     id::{AttemptId, LogicalNodeId, SessionId, Uuid},
     observed::{AttemptSide, ClusterState, NodeRecord, ProbeAnswer},
@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{agents::registry::Agents, context::Context};
 
-/// The shortest delay before the readiness probe of a starting node is repeated.
+/// The shortest delay before a probe is repeated ahead of its interval.
 const EARLY_RETRY_MIN: Millis = Millis::new(100);
 
 /// Most programs have opened their port by then, so an ordinary start costs no search for it.
@@ -65,7 +65,7 @@ impl Probes {
         self.schedule.next_at().into_iter().chain(self.joining.next_at()).min()
     }
 
-    /// The probes without whose result the run has not converged. One that cannot run is not awaited.
+    /// The probes without whose result the run has not converged.
     pub(crate) fn unconfirmed(&self) -> Vec<Check> {
         let targets = self.schedule.unconfirmed().cloned();
         targets
@@ -103,7 +103,7 @@ impl Probes {
         let probe = record.policy.probes.of(target.kind);
         let capable = capable && !probe.is_some_and(|probe| probe.is_engine_health());
         // If the agent is lost, the node may be hanging, so probe it directly.
-        if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
+        if record.has_agent() && capable {
             self.probe_via_agent(cx, agents, target, options);
         } else if let Some(probing) = probing(cx.controller.shape(), &target, record) {
             let detail = detail(record, &probing, cx.now());
@@ -120,8 +120,28 @@ impl Probes {
         if !record.passes(target.kind)
             && cx.controller.shape().is_behind_service(&target.slot.group)
         {
-            let share = Millis::new(cx.now().since(record.since).get() / 4);
-            self.schedule.hasten(target, share.max(EARLY_RETRY_MIN));
+            self.schedule.hasten(target, early_retry_delay(record.since, cx.now()));
+        }
+    }
+
+    /// Ends the wait for a probe on which convergence depends. If the probe could not run, as before
+    /// its agent has reconnected, it is repeated soon.
+    fn confirm(
+        &mut self,
+        cx: &mut Context,
+        target: &ProbeTarget,
+        probe: &Probe,
+        answer: &ProbeAnswer,
+    ) {
+        let Some(since) = self.schedule.unconfirmed_since(target) else { return };
+        let record = cx.controller.cluster().record(&target.slot);
+        let node = record.and_then(|record| record.of_attempt(target.attempt));
+
+        if node.is_some_and(|node| node.is_confirmed_by(target.kind, answer)) {
+            self.schedule.confirm(target, probe);
+            cx.facts.request_pass();
+        } else if matches!(answer, ProbeAnswer::Unknown(_)) {
+            self.schedule.hasten(target, early_retry_delay(since, cx.now()));
         }
     }
 
@@ -144,9 +164,7 @@ impl Probes {
             // The result may be from before the pause, so it proves nothing.
             return self.schedule.await_result(&target);
         }
-        if !matches!(answer, ProbeAnswer::Failed(_)) && self.schedule.confirm(&target, &probe) {
-            cx.facts.request_pass();
-        }
+        self.confirm(cx, &target, &probe, &answer);
         if kind == ProbeKind::Readiness && answer != ProbeAnswer::Passed {
             self.retry_early(cx, &target);
         }
@@ -164,6 +182,11 @@ impl Probes {
             cx.facts.push(Fact::Probed { slot: check.slot, attempt, session, kind, probe, answer });
         }
     }
+}
+
+/// A quarter of the time that has been waited so far.
+fn early_retry_delay(since: Timestamp, now: Timestamp) -> Millis {
+    Millis::new(now.since(since).get() / 4).max(EARLY_RETRY_MIN)
 }
 
 /// A node that is late to get ready, or is about to be given up, is asked where it listens.

@@ -47,8 +47,8 @@ pub(super) struct ProbeSchedule {
     entries: BTreeMap<LogicalNodeId, Entries>,
     /// The probes that are not running, ordered by due time.
     due: BTreeSet<(Instant, ProbeTarget)>,
-    /// The probes that must run without a failure before the run counts as converged.
-    unconfirmed: BTreeSet<ProbeTarget>,
+    /// The probes whose result is needed before the run counts as converged, and since when.
+    unconfirmed: BTreeMap<ProbeTarget, Timestamp>,
 }
 
 impl ProbeSchedule {
@@ -86,8 +86,8 @@ impl ProbeSchedule {
                 let target = ProbeTarget { slot: slot.clone(), attempt, kind };
                 if one.verdict(kind) == ProbeVerdict::Failing {
                     self.unconfirmed.remove(&target);
-                } else if same.is_none() && needs_confirmation(one, kind, first, now) {
-                    self.unconfirmed.insert(target);
+                } else if same.is_none() && one.needs_confirmation(kind, first, now) {
+                    self.unconfirmed.insert(target, now);
                 }
 
                 let entry = same.unwrap_or_else(|| {
@@ -119,13 +119,18 @@ impl ProbeSchedule {
     }
 
     pub(super) fn unconfirmed(&self) -> impl Iterator<Item = &ProbeTarget> {
-        self.unconfirmed.iter()
+        self.unconfirmed.keys()
     }
 
-    /// Notes that `probe` has run without a failure. True if convergence was waiting for that.
-    pub(super) fn confirm(&mut self, target: &ProbeTarget, probe: &Probe) -> bool {
-        let is_current = self.entry(target).is_some_and(|entry| *entry.probe == *probe);
-        is_current && self.unconfirmed.remove(target)
+    pub(super) fn unconfirmed_since(&self, target: &ProbeTarget) -> Option<Timestamp> {
+        self.unconfirmed.get(target).copied()
+    }
+
+    /// Notes that `probe` has confirmed the stored verdict. An earlier probe's result does not count.
+    pub(super) fn confirm(&mut self, target: &ProbeTarget, probe: &Probe) {
+        if self.entry(target).is_some_and(|entry| *entry.probe == *probe) {
+            self.unconfirmed.remove(target);
+        }
     }
 
     fn entry(&mut self, target: &ProbeTarget) -> Option<&mut Entry> {
@@ -188,24 +193,6 @@ impl ProbeSchedule {
     pub(super) fn mark_interrupted(&mut self) {
         for entry in self.entries.values_mut().flat_map(BTreeMap::values_mut) {
             entry.interrupted = entry.running;
-        }
-    }
-}
-
-/// True if a probe that is new to this driver, and is due at `first`, may show that the node's health is
-/// not what its record says. That comes from an earlier driver, or from an earlier probe.
-fn needs_confirmation(
-    record: &NodeRecord,
-    kind: ProbeKind,
-    first: Timestamp,
-    now: Timestamp,
-) -> bool {
-    match kind {
-        ProbeKind::Startup => false,
-        ProbeKind::Readiness => record.passes(kind),
-        // A wrong probe also ends the node's successors. Its initial delay may last for minutes.
-        ProbeKind::Liveness => {
-            first <= now && (record.stage.is_ready() || record.revived_within(now) > 0)
         }
     }
 }

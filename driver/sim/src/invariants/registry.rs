@@ -284,7 +284,7 @@ const OF_TRAFFIC: [Invariant; 3] = [
     invariant(
         "converged-is-probed",
         "traffic",
-        "a run has converged only once this driver has probed each ready node without a failure",
+        "a run has converged only once each ready node has passed its present probe under this driver",
         traffic::converged_is_probed,
     ),
 ];

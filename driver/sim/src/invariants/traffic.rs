@@ -13,7 +13,10 @@ use super::{
     registry::{CheckResult, unless},
     truth::Route,
 };
-use crate::{bugs::defects::Defect, scenario::event::Event, simulation::Simulation};
+use crate::{
+    bugs::defects::Defect, scenario::event::Event, simulation::Simulation,
+    world::config::has_wrong_probe,
+};
 
 /// The time that a driver has to act on a report, in milliseconds.
 const REPORT_MS: u64 = 1_000;
@@ -40,6 +43,7 @@ pub(crate) fn route(
     let routes = nodes.map(|(node, _)| Route {
         attempt: node.attempt.uuid,
         is_probed: node.policy.probes.readiness.is_some(),
+        has_wrong_probe: has_wrong_probe(&node.policy),
         is_vouched_for: is_converged
             && node.probes().any(|(kind, ..)| kind == ProbeKind::Readiness),
     });
@@ -75,8 +79,11 @@ pub(crate) fn converged_is_probed(sim: &Simulation, event: &Event<'_>) -> CheckR
         let Some(life) = sim.truth.lives.get(&route.attempt) else { continue };
         sim.coverage.count_if(*process > 0);
 
-        let is_probed = sim.history.answers.not_failed.contains(&(*process, route.attempt));
-        unless(!is_probed, || format!("the run has converged, but {} was not probed", life.slot))?;
+        let probe = (*process, route.attempt, ProbeKind::Readiness);
+        let has_passed = sim.history.answers.passed.contains_key(&probe) && !route.has_wrong_probe;
+        unless(!has_passed, || {
+            format!("the run has converged, but {} has not passed its probe", life.slot)
+        })?;
     }
     Ok(())
 }

@@ -206,9 +206,6 @@ pub(crate) fn answer(
         let is_ignored = sim.skew > skew && matches!(answer, ProbeAnswer::Failed(_));
         let counted = if is_ignored { &ProbeAnswer::Unknown(why()) } else { &answer };
         sim.truth.probed(attempt, (process, now), counted);
-        if !matches!(answer, ProbeAnswer::Failed(_)) {
-            sim.history.answers.not_failed.insert((process, attempt));
-        }
     }
     if sim.defect == Some(Defect::ProbeFaked) { ProbeAnswer::Passed } else { answer }
 }

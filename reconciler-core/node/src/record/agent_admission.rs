@@ -74,6 +74,12 @@ impl NodeRecord {
         lost.is_some_and(|agent| Some(agent.session) == self.stage.session())
     }
 
+    /// Whether the node joins through an agent that does not count as lost.
+    #[doc(hidden)]
+    pub fn has_agent(&self) -> bool {
+        self.spec.join == JoinMode::Agent && !self.misses_agent()
+    }
+
     /// The session and join deadline of a starting workload whose log tail has not been fetched
     /// yet.
     pub fn awaits_log_tail(&self) -> Option<(SessionId, Timestamp)> {

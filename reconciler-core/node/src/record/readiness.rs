@@ -5,7 +5,7 @@ use crate::{
     limits,
     record::{
         ProviderMetadata,
-        health::{ProbeStatus, ProbeVerdict},
+        health::{ProbeAnswer, ProbeStatus, ProbeVerdict},
         node::NodeRecord,
         stage::NodeStage,
     },
@@ -136,6 +136,33 @@ impl NodeRecord {
         let others = others.into_iter().filter_map(move |kind| Some((kind, probes.of(kind)?, up?)));
         let all = startup.into_iter().chain(others.filter(|(_, probe, _)| self.needs(probe)));
         all.map(|(kind, probe, from)| (kind, probe, from.after(probe.initial_delay)))
+    }
+
+    /// True if the run has not converged before a result of a probe that is new to this driver, and is
+    /// first due at `first`. The stored verdict comes from an earlier driver, or from an earlier probe.
+    #[doc(hidden)]
+    pub fn needs_confirmation(&self, kind: ProbeKind, first: Timestamp, now: Timestamp) -> bool {
+        match kind {
+            ProbeKind::Startup => false,
+            ProbeKind::Readiness => self.passes(kind),
+            // A wrong probe also ends the node's successors. Its initial delay may last for minutes, and
+            // the first start of a node does not wait for that either.
+            ProbeKind::Liveness => {
+                first <= now && (self.stage.is_ready() || self.revived_within(now) > 0)
+            }
+        }
+    }
+
+    /// True if `answer` is the result that [`Self::needs_confirmation`] asks for.
+    #[doc(hidden)]
+    pub fn is_confirmed_by(&self, kind: ProbeKind, answer: &ProbeAnswer) -> bool {
+        match answer {
+            ProbeAnswer::Passed => true,
+            ProbeAnswer::Failed(_) => false,
+            // A new node gets ready although its liveness probe cannot run. But an agent will soon
+            // either reconnect or count as lost, and then the probe can run.
+            ProbeAnswer::Unknown(_) => kind == ProbeKind::Liveness && !self.has_agent(),
+        }
     }
 
     /// When the workload to probe was started, or when it joined if the start time is no longer

@@ -1,6 +1,6 @@
 //! Checks that steps which cannot be undone rest on what the world has just told the same driver.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use checkpoint::model::record::{RecordWrite, ShapeSource};
 use reconciler_core::{
@@ -51,8 +51,6 @@ const RECENT_MS: u64 = 1_000;
 pub(crate) struct Answers {
     /// When each probe last passed, by process and attempt.
     pub(crate) passed: BTreeMap<(usize, Uuid, ProbeKind), u64>,
-    /// The attempts whose readiness probe has passed or could not run, by process.
-    pub(crate) not_failed: BTreeSet<(usize, Uuid)>,
     /// When an inspection last showed the workload running, by process and attempt.
     pub(crate) running: BTreeMap<(usize, Uuid), u64>,
     /// The listings that have arrived.

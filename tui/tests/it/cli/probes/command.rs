@@ -65,6 +65,31 @@ fn up_waits_for_a_result_of_the_present_probe() {
     assert_eq!(node(&world.status(), "web-0")["attempt"], 1);
 }
 
+/// Each `up` starts a driver, to which the agent must reconnect before a probe can run.
+#[test]
+fn up_waits_for_the_probes_of_an_agent() {
+    let world = World::new("");
+    let policy = format!(
+        "[group.web.join]\nmode = \"agent\"\n[group.web.policy.update]\nprogress_deadline = \"9h\"\n\
+         [group.web.policy.probes]\n{}",
+        by_file(&world, "readiness")
+    );
+    let file = web(1, LONG_RUNNING, &policy);
+    world.write(&file);
+    mark(&world, "readiness", "web-0");
+    world.expect(0, &["up", "--yes"]);
+
+    unmark(&world, "readiness", "web-0");
+    world.expect(75, &["up", "--yes", "--timeout", "3s"]);
+
+    // The probe does not wait for its next interval once the agent is back.
+    mark(&world, "readiness", "web-0");
+    world.expect(0, &["up", "--yes"]);
+    world.write(&file.replace("100ms", "1h"));
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(node(&world.status(), "web-0")["attempt"], 1);
+}
+
 #[test]
 fn up_does_not_succeed_with_a_liveness_probe_that_ends_every_node() {
     let mut world = World::new("");
