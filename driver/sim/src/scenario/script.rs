@@ -91,6 +91,8 @@ pub struct Setup {
     pub crashing: Option<u32>,
     /// The provider that serves domains itself, and that restarts and probes its workloads.
     pub cluster: Option<String>,
+    /// Gives the groups on that cluster a setting with which they stay bare Pods.
+    pub bare_pods: bool,
     /// A group that calls the service of the site.
     pub caller: Option<String>,
     /// The seed of further keys, groups and routes, which differ for each revision of the site `web`.

@@ -263,7 +263,7 @@ impl ConfigFile {
         match setup.schedule.filter(|_| name == CRON) {
             Some(schedule) => add(&schedule_text(schedule)),
             // With a limit, a cluster would not be given the probes.
-            None if setup.cluster.is_some() && setup.site.is_none() => {}
+            None if setup.cluster.is_some() && setup.site.is_none() && !setup.bare_pods => {}
             None => add("policy.restart.attempts = 4"),
         }
         let canary = setup.canary.as_ref().filter(|_| self.defect != Some(Defect::CanaryIgnored));
