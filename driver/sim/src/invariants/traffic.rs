@@ -34,7 +34,8 @@ pub(crate) fn route(
         return;
     }
     let snapshot = published.borrow_and_update();
-    let is_checked = !snapshot.verifying || sim.defect == Some(Defect::ChecksIgnored);
+    let is_checked = !snapshot.verifying && snapshot.unconfirmed.is_empty();
+    let is_checked = is_checked || sim.defect == Some(Defect::ChecksIgnored);
     let is_converged =
         snapshot.driving && snapshot.observed && is_checked && snapshot.standing().converged;
 
@@ -43,7 +44,7 @@ pub(crate) fn route(
     let routes = nodes.map(|(node, _)| Route {
         attempt: node.attempt.uuid,
         is_probed: node.policy.probes.readiness.is_some(),
-        has_wrong_probe: has_wrong_probe(&node.policy),
+        has_failing_probe: has_wrong_probe(&node.policy) || node.gives_up().is_some(),
         is_vouched_for: is_converged
             && node.probes().any(|(kind, ..)| kind == ProbeKind::Readiness),
     });
@@ -80,7 +81,8 @@ pub(crate) fn converged_is_probed(sim: &Simulation, event: &Event<'_>) -> CheckR
         sim.coverage.count_if(*process > 0);
 
         let probe = (*process, route.attempt, ProbeKind::Readiness);
-        let has_passed = sim.history.answers.passed.contains_key(&probe) && !route.has_wrong_probe;
+        let has_passed =
+            sim.history.answers.passed.contains_key(&probe) && !route.has_failing_probe;
         unless(!has_passed, || {
             format!("the run has converged, but {} has not passed its probe", life.slot)
         })?;

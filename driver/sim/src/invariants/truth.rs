@@ -170,7 +170,8 @@ pub(crate) fn note_takeover(sim: &mut Simulation) {
 pub(crate) struct Route {
     pub(crate) attempt: Uuid,
     pub(crate) is_probed: bool,
-    pub(crate) has_wrong_probe: bool,
+    /// True if its readiness probe can never pass, or its liveness probe has failed.
+    pub(crate) has_failing_probe: bool,
     /// True if it has a readiness probe to run, and the driver reports the run as converged.
     pub(crate) is_vouched_for: bool,
 }

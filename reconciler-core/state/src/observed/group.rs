@@ -279,6 +279,12 @@ impl GroupState {
         self.counters.get(Count::Busy)
     }
 
+    /// How many nodes still count as ready, although a probe has failed that ends them.
+    #[doc(hidden)]
+    pub fn giving_up(&self) -> u32 {
+        self.counters.get(Count::GivingUp)
+    }
+
     /// How many slots have failed and are not ready again yet.
     #[inline]
     pub fn failing(&self) -> u32 {

@@ -104,6 +104,12 @@ fn release_replaces_a_held_node_once() {
         assert_eq!((held.ready, held.held, held.converged), (1, 1, false));
         assert!(outlook(&state, &shape, &reconcile(&state, &shape, T0), T0).is_stuck());
         assert_eq!(state.fold(Fact::ReleasedSlot(slot("web-0")), at(1)), Verdict::Applied);
+
+        // The node still counts as ready until the next pass.
+        assert!(!standing(&state, &shape).converged);
+        let open = outlook(&state, &shape, &reconcile(&state, &shape, at(1)), at(1));
+        assert_eq!((open.outstanding.len(), open.is_stuck()), (1, false));
+
         pass(&mut state, &shape, at(1));
         let record = of(&state, "web-0");
         assert_eq!((&record.hold, record.stage.name()), (&None, StageName::Failed));

@@ -33,10 +33,12 @@ pub struct ConvergenceStatus {
 /// True if a group has exactly its desired nodes at the desired revision, with no hold and no
 /// effect in flight. Each node must be ready, completed (in a job), or stopped as requested.
 pub fn group_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSpec>) -> bool {
-    seen.and_then(GroupState::hold).is_none() && nodes_converged(seen, wanted)
+    // A node that has failed its liveness probe stays ready until a pass ends it, as after a release.
+    let is_troubled = seen.is_some_and(|seen| seen.hold().is_some() || seen.giving_up() > 0);
+    !is_troubled && nodes_converged(seen, wanted)
 }
 
-/// Like [`group_converged`], but ignores a hold on the group as a whole.
+/// Like [`group_converged`], but ignores a hold on the group as a whole, and failed liveness probes.
 pub fn nodes_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSpec>) -> bool {
     let count = wanted.map_or(0, |spec| spec.count);
     let Some(seen) = seen else { return count == 0 };

@@ -41,6 +41,8 @@ pub(crate) enum Count {
     StuckSeconds,
     /// The node is ready, but its liveness probe does not pass.
     LivenessPending,
+    /// The node still counts as ready, although a probe has failed that ends its attempt.
+    GivingUp,
     /// The workload was running when its site became unreachable.
     CutOff,
     /// The current attempt is destroyed.
@@ -89,7 +91,8 @@ fn own_bits(record: &NodeRecord) -> u32 {
     if record.is_ready() {
         bits |= bit(Count::Ready, true)
             | bit(Count::Completed, record.is_completed() && !record.has_unfetched_outputs())
-            | bit(Count::LivenessPending, record.is_liveness_pending());
+            | bit(Count::LivenessPending, record.is_liveness_pending())
+            | bit(Count::GivingUp, record.gives_up().is_some() && !record.stage.is_completed());
     }
     if record.deletion.is_some() {
         bits |= bit(Count::DeletingJob, record.is_of_job() || record.has_machine());
