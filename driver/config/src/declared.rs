@@ -25,13 +25,13 @@ pub(super) fn origin(
         declared.follows_image =
             follows_image(parsed, version, out) && group.spec.shape.image.is_some();
         declared.may_surge = parsed.may_surge && group.policy.kind == GroupKind::Service;
-        declared.is_on_cluster = is_cluster(&group.spec.provider);
         declared.watch = watch(parsed, version);
         origin.groups.insert(group.group.clone(), declared);
     }
     let is_needed = version == FileVersion::V2
         || root.raw("on_edit").is_some()
-        || origin.groups.values().any(|declared| declared.follows_image || declared.is_on_cluster);
+        || origin.groups.values().any(|declared| declared.follows_image)
+        || groups.iter().any(|parsed| is_cluster(&parsed.group.spec.provider));
     if is_needed { origin } else { Origin::default() }
 }
 

@@ -294,11 +294,12 @@ fn root_settings(
     if inputs.is_development {
         super::development::apply(root, &mut parsed, &mut resources);
     }
-    let is_cluster = |name: &_| {
+    let is_cluster = |name: &ProviderName| {
         let factory = providers.valid.get(name).and_then(|decl| registry.get(&decl.kind));
         factory.is_some_and(|factory| factory.is_platform())
     };
     let mut origin = super::declared::origin(root, version, &parsed, is_cluster, out);
+    origin.clusters.extend(providers.valid.keys().filter(|name| is_cluster(name)).cloned());
     origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
     let placement = placement::pools::read(root, &parsed, &providers, registry, out);
     let (settings, groups): (Vec<_>, Vec<_>) =

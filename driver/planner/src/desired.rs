@@ -294,6 +294,7 @@ impl Desired {
             origin.deferred = None;
             origin.inputs.clone_from(&file.inputs);
             origin.groups.clone_from(&file.groups);
+            origin.clusters.clone_from(&file.clusters);
             origin.defaults.clone_from(&file.defaults);
             origin.migrations = self.shape.migrations_under(shape);
             origin.releases = after_file(origin.releases, shape);
@@ -351,6 +352,7 @@ impl Desired {
             move_to(&mut origin, file);
         }
         origin.inputs.clone_from(&file.inputs);
+        origin.clusters.clone_from(&file.clusters);
         origin.defaults.clone_from(&file.defaults);
         self.shape = Arc::new(self.shape.with_origin(origin));
         self.file_digest = Some(digest.to_owned());

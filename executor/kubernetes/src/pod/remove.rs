@@ -62,7 +62,14 @@ pub(crate) async fn remove(
         cluster.traffic.withdraw(cluster, pod).await?;
     }
 
-    // The Pod's own delay takes the place of that, and counts towards the grace period.
+    // A longer `stop_grace` replaces the Pods, and the old ones need that time too.
+    if let Some(group) = cluster.group(&ctx.slot)
+        && !grace.is_zero()
+    {
+        grace = grace.max(Duration::from_millis(group.policy.stop_grace.get()));
+    }
+
+    // The Pod's own delay lets its traffic end, and counts towards the grace period.
     if pod.heals() && !identity.endpoint.ports.is_empty() && !grace.is_zero() {
         grace += PROPAGATION;
     }

@@ -42,9 +42,9 @@ pub(crate) fn config_changes(
         };
         if let Some(spec) = spec {
             let has_nodes = old.count > 0 && new.count > 0;
-            let (mut old, mut new) = (Keys::of_spec(&spec), Keys::of_spec(&new.spec));
-            deploy::describe_redeploy(&mut old, &mut new, target.origin(), name);
-            changes.extend(compare(name, has_nodes, &old, &new));
+            let (mut before, mut after) = (Keys::of_spec(&spec), Keys::of_spec(&new.spec));
+            deploy::describe_redeploy(&mut before, &mut after, target.origin(), new);
+            changes.extend(compare(name, has_nodes, &before, &after));
         }
         let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
             Keys::of_policy(group, shape.settings(name))
@@ -65,7 +65,7 @@ pub(crate) fn config_changes(
 pub fn changed_keys(old: &RunNodeGroupSpec, new: &RunNodeGroupSpec, file: &Origin) -> Vec<String> {
     const LISTED: usize = 8;
     let (mut before, mut after) = (Keys::of_spec(&old.spec), Keys::of_spec(&new.spec));
-    deploy::describe_redeploy(&mut before, &mut after, file, &new.group);
+    deploy::describe_redeploy(&mut before, &mut after, file, new);
     let changes = compare(&new.group, true, &before, &after);
     let has_cause = changes.iter().any(|change| !change.is_derived());
     let changes = changes.into_iter().filter(|change| !(has_cause && change.is_derived()));

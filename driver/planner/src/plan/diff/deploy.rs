@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use driver_protocol::plan::config_change::{ConfigChange, ROLLING_RESTART};
 use executor_secret::written;
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec, Origin},
+    desired::{ClusterShape, NodeSpec, Origin, RunNodeGroupSpec},
     id::GroupId,
 };
 
@@ -19,7 +19,13 @@ const SHORT_ID: usize = 12;
 const SETUP_VALUES: &str = "boot.setup_values";
 
 /// Replaces the mark of a redeploy, which means nothing to the user, by its cause.
-pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, group: &GroupId) {
+pub(super) fn describe_redeploy(
+    old: &mut Keys,
+    new: &mut Keys,
+    file: &Origin,
+    declared: &RunNodeGroupSpec,
+) {
+    let group = &declared.group;
     for keys in [&mut *old, &mut *new] {
         // The plan's notes give the provider generation of a migration.
         keys.0.remove(&format!("boot.{}", NodeSpec::PROVIDER_GENERATION));
@@ -51,7 +57,7 @@ pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, g
             if let Some(Value::Text(mark)) = mark { mark.parse::<u64>().ok() } else { None }
         };
         let keys = if generation(&before) < generation(&after) { new } else { old };
-        let is_on_cluster = file.groups.get(group).is_some_and(|declared| declared.is_on_cluster);
+        let is_on_cluster = file.clusters.contains(&declared.spec.provider);
         let text = if is_on_cluster { "new Pods" } else { "same configuration, new nodes" };
         set(keys, ROLLING_RESTART, text);
     }

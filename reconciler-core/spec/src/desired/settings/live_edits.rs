@@ -119,7 +119,7 @@ impl ClusterShape {
         let shape = shape.with_migrations_of(live).with_rounds_of(live).with_redeploys_of(live);
         let shape =
             shape.with_migration_surge_of(live).with_firings_of(live).with_one_offs_of(live);
-        let shape = shape.with_moved_volumes_of(live).with_probes_deployed(self, live);
+        let shape = shape.with_moved_volumes_of(live).with_pod_settings_deployed(live);
         let declared = &live.origin().groups;
         let merged = declared.keys().filter(|_| self.origin().options.merge);
         shape.with_each(merged, |group| {

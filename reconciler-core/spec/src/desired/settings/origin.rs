@@ -14,7 +14,7 @@ use crate::{
     desired::{
         ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
     },
-    id::{Generation, GroupId, LogicalNodeId, RevisionDigest},
+    id::{Generation, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
 };
 
 /// The Pods of one revision and round of restarts, which call a service outside their cluster.
@@ -63,6 +63,10 @@ pub struct Origin {
     /// needs none of it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub groups: BTreeMap<GroupId, DeclaredGroup>,
+    /// The providers that are clusters, which have their own copies of the probes and the services.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub clusters: BTreeSet<ProviderName>,
     /// The groups that `migrate` has moved to another provider.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub migrations: Migrations,
@@ -114,7 +118,6 @@ pub struct AppliedInputs {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct DeclaredGroup {
     /// The declared count.
     pub count: u32,
@@ -124,10 +127,6 @@ pub struct DeclaredGroup {
     pub follows_image: bool,
     /// True if the group has no surge, but a rolling restart may give it one.
     pub may_surge: bool,
-    /// True if its provider is a cluster, which has its own copies of the probes and the services.
-    #[doc(hidden)]
-    #[serde(skip_serializing_if = "compact_serde::is_default")]
-    pub is_on_cluster: bool,
     /// How closely an update watches the group's new nodes.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub watch: UpdateWatch,
@@ -211,6 +210,7 @@ impl Origin {
         aside: None,
         scalings: Vec::new(),
         defaults: BTreeMap::new(),
+        clusters: BTreeSet::new(),
         releases: Releases::NONE,
         job_runs: BTreeMap::new(),
         kept_gateways: BTreeSet::new(),

@@ -49,20 +49,31 @@ impl core::fmt::Display for NeedsDriver {
     }
 }
 
+/// A kubelet gets the liveness probe only if a failure of it may restart the node.
+fn restarts_on_liveness(group: &RunNodeGroupSpec) -> bool {
+    let probes = &group.policy.probes;
+    probes.liveness.is_some() && probes.budget.restarts > 0
+}
+
 impl ClusterShape {
-    /// True if the file has put `group` on a cluster.
+    /// True if `group` may have nodes on a cluster, whether the file or a migration has put it there.
     #[doc(hidden)]
     pub fn is_on_cluster(&self, group: &GroupId) -> bool {
-        self.origin().groups.get(group).is_some_and(|declared| declared.is_on_cluster)
+        let Some(RunNodeGroupSpec { spec, .. }) = self.group(group).map(Arc::as_ref) else {
+            return false;
+        };
+
+        let providers = self.placement().providers_of(group, spec);
+        providers.iter().any(|name| self.origin().clusters.contains(name))
     }
 
     /// The shape of a file, with a new revision for each group whose Pods in `live` would otherwise be
-    /// probed or restarted by outdated terms.
+    /// probed, restarted or evicted by outdated terms.
     ///
-    /// A kubelet's probes cannot change. As an update, a wrong one is also rolled back while old Pods serve,
-    /// so the same goes for bare Pods.
+    /// A Pod's probes and grace period cannot change. As an update, a wrong probe is also rolled back while
+    /// old Pods serve, so the same goes for the probes of bare Pods.
     #[must_use]
-    pub(in crate::desired) fn with_probes_deployed(self, file: &Self, live: &Self) -> Self {
+    pub(in crate::desired) fn with_pod_settings_deployed(self, live: &Self) -> Self {
         let mut edited = Vec::new();
         for old in live.groups().filter(|old| self.is_on_cluster(&old.group)) {
             let Some(new) = self.group(&old.group) else { continue };
@@ -70,16 +81,13 @@ impl ClusterShape {
                 continue;
             }
 
-            // A migration may have taken it from the cluster that the file names.
-            if file.group(&old.group).is_none_or(|group| group.spec.provider != new.spec.provider) {
-                continue;
-            }
-
             let has_same_probes = ProbeKind::ALL
                 .into_iter()
                 .all(|kind| self.declared_probe(new, kind) == live.declared_probe(old, kind));
             let becomes_bare = live.needs_driver(old).is_none() && self.needs_driver(new).is_some();
-            if !has_same_probes || becomes_bare {
+            let needs_more_grace = new.policy.stop_grace > old.policy.stop_grace;
+            let has_same_restarts = restarts_on_liveness(new) == restarts_on_liveness(old);
+            if !has_same_probes || becomes_bare || needs_more_grace || !has_same_restarts {
                 edited.push(&old.group);
             }
         }
