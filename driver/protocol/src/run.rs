@@ -388,10 +388,11 @@ impl OutstandingView {
         self.kind == OutstandingKind::Expired
     }
 
-    /// True if a node counts as ready, but has yet to pass a probe under this driver.
+    /// True if a node counts as ready, but this driver has yet to see it, or to see it pass a probe.
     #[doc(hidden)]
     pub fn is_recheck(&self) -> bool {
-        self.kind == OutstandingKind::Other && self.waits_for == WaitsForView::Itself
+        matches!(self.kind, OutstandingKind::Other | OutstandingKind::Unobserved)
+            && self.waits_for == WaitsForView::Itself
     }
 
     /// The group of a subject that is a slot, or else the subject.

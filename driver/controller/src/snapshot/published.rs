@@ -255,7 +255,19 @@ impl Snapshot {
     /// True if the providers have been observed and no check is open. Until then, the records may
     /// not reflect reality.
     const fn is_settled(&self) -> bool {
-        self.observed && !self.verifying
+        self.observed && !self.verifying && self.unconfirmed.is_empty()
+    }
+
+    /// True if the last try of an awaited probe had no result, and no agent is about to reconnect.
+    ///
+    /// Like a provider that cannot be listed, that may last, so it hides no hold.
+    #[doc(hidden)]
+    pub fn cannot_run(&self, check: &Check) -> bool {
+        let record = self.cluster.record(&check.slot);
+        let node = record.and_then(|record| record.of_attempt(check.attempt));
+        let Some((node, kind)) = node.zip(check.probe) else { return false };
+
+        !node.has_agent() && node.probe_status(kind).is_some_and(|status| status.trouble.is_some())
     }
 
     /// The observed state, with the record of each slot.

@@ -303,7 +303,13 @@ fn unconfirmed(snapshot: &Snapshot) -> impl Iterator<Item = OutstandingView> {
         let failure = if status.failures > 0 { status.said } else { Redacted::default() };
         let said = status.trouble.unwrap_or(failure);
         let why = Why::Rung(Rule::AwaitProbe(kind, status.verdict, said)).to_string();
-        let item = OutstandingView::for_operator(slot.to_string(), OutstandingKind::Other, why);
+
+        // Once only probes that cannot run are left, a command for other groups need not wait.
+        let item = if snapshot.verifying {
+            OutstandingView::for_operator(slot.to_string(), OutstandingKind::Other, why)
+        } else {
+            OutstandingView::for_operator(slot.group.to_string(), OutstandingKind::Unobserved, why)
+        };
         Some(OutstandingView { waits_for: WaitsForView::Itself, ..item })
     })
 }

@@ -273,8 +273,8 @@ impl EventLoop {
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
         snapshot.unconfirmed = self.probes.unconfirmed();
-        snapshot.verifying |=
-            self.reload.is_pending() || self.delays_exit() || !snapshot.unconfirmed.is_empty();
+        let awaits_probe = snapshot.unconfirmed.iter().any(|check| !snapshot.cannot_run(check));
+        snapshot.verifying |= self.reload.is_pending() || self.delays_exit() || awaits_probe;
 
         // A driver that is paused from its start has not scheduled its probes yet.
         if controller.is_driving() && !self.adopted {

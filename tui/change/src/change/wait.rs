@@ -328,7 +328,7 @@ fn has_switched(view: &RunView, edit: &Edit) -> bool {
 }
 
 /// True if all that is left are groups that `plan` neither changes nor relies on, and whose provider
-/// cannot be listed. A file declares every group, so it relies on all of them.
+/// cannot be listed or whose probes cannot run. A file declares every group, so it relies on all of them.
 fn waits_only_for_others(view: &RunView, edit: &Edit, plan: &Plan) -> bool {
     let is_unlisted_other = |item: &OutstandingView| {
         let mut groups = view.groups.iter().map(|group| &group.group);

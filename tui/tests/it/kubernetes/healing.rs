@@ -245,6 +245,64 @@ fn a_pod_is_ready_with_its_gate_its_corrected_probe_and_the_clusters_secret() {
     });
 }
 
+/// A Pod's grace period cannot change, and an eviction goes by that.
+#[test]
+fn a_longer_stop_grace_reaches_the_pods_and_spares_the_old_ones() {
+    in_cluster(|cluster| {
+        let file = |grace: &str| {
+            format!(
+                "lock_images = false\n[group.db]\n{POD}\nboot.stop_grace = '{grace}'\n\
+                 boot.command = ['sh', '-c', 'trap \"sleep 5; echo flushed; exit\" TERM; sleep 9999 & wait']\n\
+                 policy.update.observation = '0s'\n"
+            )
+        };
+        let grace = || cluster.pod("db-0")["spec"]["terminationGracePeriodSeconds"].clone();
+        let world = world(&file("1s"));
+        world.expect(0, &["up", "--yes"]);
+
+        write(&world, &file("60s"));
+        let done = world.expect(0, &["up", "--yes"]);
+        assert!(done.err.contains("new Pods"), "{done:?}");
+        assert_eq!(grace(), 60);
+        until_shown(&world, &["logs", "db-0", "--previous"], "flushed");
+
+        write(&world, &file("50s"));
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(grace(), 60, "a shorter one replaces no Pod");
+
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
+fn a_probe_that_cannot_run_delays_only_the_commands_for_its_group() {
+    in_cluster(|cluster| {
+        let keys = format!(
+            "policy.probes.readiness = {{ exec = ['true'], interval = '1s' }}\n\
+             [group.other]\n{POD}\nboot.command = ['sleep', '9999']\nboot.stop_grace = '1s'"
+        );
+        let mut world = world(&site("blue", &keys));
+        world.expect(0, &["up", "--yes"]);
+
+        let rules = cluster.kubectl("get role levelhead -o jsonpath={.rules}");
+        let set_rules = |rules: &str| {
+            cluster.kubectl(&format!(r#"patch role levelhead -p {{"rules":{rules}}}"#))
+        };
+        set_rules(&rules.replace("pods/exec", "pods/none"));
+
+        let done = world.expect(0, &["stop", "other", "--yes"]);
+        assert!(done.err.contains("warning: the state of web is unknown"), "{done:?}");
+
+        world.drive();
+        world.expect(75, &["up", "--yes", "--timeout", "5s"]);
+        world.expect(75, &["wait", "web", "--timeout", "3s"]);
+
+        set_rules(&rules);
+        world.expect(0, &["up", "--yes"]);
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
 #[test]
 fn a_second_run_lists_its_nodes_by_names_that_lead_to_them() {
     in_cluster(|cluster| {
