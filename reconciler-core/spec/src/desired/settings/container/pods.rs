@@ -84,10 +84,10 @@ impl ClusterShape {
             let has_same_probes = ProbeKind::ALL
                 .into_iter()
                 .all(|kind| self.declared_probe(new, kind) == live.declared_probe(old, kind));
-            let becomes_bare = live.needs_driver(old).is_none() && self.needs_driver(new).is_some();
+            let changes_form = live.needs_driver(old).is_some() != self.needs_driver(new).is_some();
             let needs_more_grace = new.policy.stop_grace > old.policy.stop_grace;
             let has_same_restarts = restarts_on_liveness(new) == restarts_on_liveness(old);
-            if !has_same_probes || becomes_bare || needs_more_grace || !has_same_restarts {
+            if !has_same_probes || changes_form || needs_more_grace || !has_same_restarts {
                 edited.push(&old.group);
             }
         }
