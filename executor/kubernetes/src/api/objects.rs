@@ -29,6 +29,8 @@ pub(crate) struct Spec {
     pub(crate) ephemeral_containers: Box<[Named]>,
     #[serde(rename = "schedulingGates")]
     pub(crate) scheduling_gates: Box<[Named]>,
+    #[serde(rename = "terminationGracePeriodSeconds")]
+    pub(crate) grace_seconds: u64,
     pub(crate) volumes: Box<[PodVolume]>,
 }
 

@@ -13,6 +13,7 @@ use crate::{
         error::{ambiguous, invalid},
         objects::{Object, Pod},
     },
+    config::group::GroupTable,
     context::{Cluster, in_time},
     lease::identity::Identity,
     names,
@@ -53,25 +54,13 @@ pub(crate) async fn remove(
     cluster: &Cluster,
     ctx: &EffectContext,
     pod: &Pod,
-    mut grace: Duration,
+    grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
     let identity = Identity::owned(ctx, &pod.metadata)?;
     check_claims(cluster, pod).await?;
     let run = pod.run(names::NODE);
     if run == Run::Running || pod.heals() {
         cluster.traffic.withdraw(cluster, pod).await?;
-    }
-
-    // A longer `stop_grace` replaces the Pods, and the old ones need that time too.
-    if let Some(group) = cluster.group(&ctx.slot)
-        && !grace.is_zero()
-    {
-        grace = grace.max(Duration::from_millis(group.policy.stop_grace.get()));
-    }
-
-    // The Pod's own delay lets its traffic end, and counts towards the grace period.
-    if pod.heals() && !identity.endpoint.ports.is_empty() && !grace.is_zero() {
-        grace += PROPAGATION;
     }
 
     // The output goes with the Pod, so it is followed from before the deletion.
@@ -87,7 +76,7 @@ pub(crate) async fn remove(
         before.save(cluster, &identity, "stdout").await;
     }
 
-    let deleted = delete(cluster, ctx, pod, grace);
+    let deleted = delete(cluster, ctx, pod, grace_period(cluster, &identity, pod, grace));
     capture.during(cluster, deleted).await?;
     capture.save(cluster, &identity, "stdout").await;
     let last = cluster.pods(ctx.run).slot(&pod.metadata.labels.slot).borrow().deleted.clone();
@@ -95,6 +84,28 @@ pub(crate) async fn remove(
     let end = last.as_ref().and_then(|last| last.container(names::NODE)?.state.terminated.as_ref());
     let was_killed = end.is_some_and(|end| end.exit_code == KILLED && end.reason == "Error");
     Ok(if was_killed { Stopped::Killed } else { Stopped::Gracefully })
+}
+
+/// The grace period for deleting `pod`, whose node has the `stop_grace` of `own`.
+fn grace_period(cluster: &Cluster, identity: &Identity, pod: &Pod, own: Duration) -> Duration {
+    if own.is_zero() {
+        return own;
+    }
+
+    // The Pod's own delay lets its traffic end, and counts towards the grace period.
+    let has_delay = pod.heals() && !identity.endpoint.ports.is_empty();
+    let delay = if has_delay { PROPAGATION } else { Duration::ZERO };
+    let Some(shape) = cluster.shape() else { return own + delay };
+
+    // `kubernetes.spec` can give a Pod more time. Once its group is removed, only the Pod shows that.
+    let of_pod = Duration::from_secs(pod.spec.grace_seconds);
+    let Some(group) = shape.group(&identity.slot.group) else { return of_pod.max(own + delay) };
+
+    // A longer `stop_grace` replaces the Pods, and the old ones need that time too.
+    let grace = own.max(Duration::from_millis(group.policy.stop_grace.get())) + delay;
+    let is_overridden =
+        GroupTable::read(&group.spec).0.spec.contains_key("terminationGracePeriodSeconds");
+    if is_overridden { grace.max(of_pod) } else { grace }
 }
 
 /// Kubernetes keeps a deleted claim only while a Pod has it, even one that has ended. Removing that
