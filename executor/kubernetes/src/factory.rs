@@ -54,6 +54,10 @@ impl ProviderFactory for KubernetesFactory {
         if !spec.services_used().is_empty() && options.driver_address.is_some() {
             found.at_start("driver_address", serde_json::json!(options.driver_address));
         }
+        // A set would pull the image without the new login when its Pod moves to another machine.
+        if !options.pull_secrets.is_empty() {
+            found.at_start("pull_secrets", serde_json::json!(options.pull_secrets));
+        }
         if !spec.network_attachments().is_empty() {
             found.at_start("cluster_domain", options.cluster_domain);
         }

@@ -112,8 +112,14 @@ fn the_path_of_the_agent_shapes_only_nodes_that_have_one() {
     assert_eq!(shaping(&ExecFactory, &with_agent(spec()), &base, &edits), ["agent"]);
 
     let base = json!({});
-    let edits = json!({"agent_path": "/agent", "pull_secrets": ["login"], "volume_size": "2Gi"});
+    let edits = json!({"agent_path": "/agent", "volume_size": "2Gi"});
     assert!(shaping(&KubernetesFactory, &container(), &base, &edits).is_empty());
     let pod = with_agent(container());
     assert_eq!(shaping(&KubernetesFactory, &pod, &base, &edits), ["agent_path"]);
+}
+
+#[test]
+fn a_pod_keeps_its_pull_secrets() {
+    let edits = json!({"pull_secrets": ["login"]});
+    assert_eq!(shaping(&KubernetesFactory, &container(), &json!({}), &edits), ["pull_secrets"]);
 }
