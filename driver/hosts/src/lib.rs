@@ -3,6 +3,7 @@
 //! - `conditions`, `supports` and `standby_count` check their disks, ports, tunnels and standbys.
 //! - `standing_orders`, `journal_copies` and `code` prepare for the loss of the driver's server.
 //! - `expulsions`, `revocations`, `replaced` and `retirement` deal with machines that the run has given up.
+//! - `cluster_repairs` keeps the objects of a cluster's groups at the shape.
 //! - `renamed` keeps it from giving up one that only has a new name.
 //! - `reverted` handles a server that returns from a snapshot, and `journal_files` replaces its journal.
 //!
@@ -12,6 +13,7 @@
 //! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+pub mod cluster_repairs;
 pub mod code;
 pub mod conditions;
 pub mod expulsions;

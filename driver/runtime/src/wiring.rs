@@ -26,4 +26,5 @@ pub(crate) fn register_local_work(event_loop: &mut EventLoop) {
     driver_hosts::journal_copies::register(event_loop);
     driver_hosts::expulsions::register(event_loop);
     driver_hosts::supports::register(event_loop);
+    driver_hosts::cluster_repairs::register(event_loop);
 }

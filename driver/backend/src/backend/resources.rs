@@ -119,6 +119,13 @@ impl ResourceHandler for Guarded {
         )
     }
 
+    fn repair(&self) -> BoxFuture<'_, Result<(), EffectFailure>> {
+        match self.0.provider.resource_handler(ResourceKind::Service) {
+            Some(handler) if !self.0.was_gone() => handler.repair(),
+            Some(_) | None => Box::pin(std::future::ready(Ok(()))),
+        }
+    }
+
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {
         self.0.provider.resource_handler(ResourceKind::Service)?.node_address(lease, port)
     }

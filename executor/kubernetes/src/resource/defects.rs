@@ -66,9 +66,7 @@ impl Defects {
             return Some(of_refusal(cluster, &shape, &error));
         }
 
-        if let Err(error) = self.repair(cluster, &shape).await {
-            tracing::debug!(%error, "cannot check the objects of the groups");
-        }
+        self.note_shape(&shape);
 
         let found =
             tokio::try_join!(self.of_services(cluster, &shape), self.of_others(cluster, &shape));
@@ -78,17 +76,22 @@ impl Defects {
         Some(services.into_iter().chain(others).collect())
     }
 
-    async fn repair(&self, cluster: &Cluster, shape: &Arc<ClusterShape>) -> Result<(), ApiError> {
-        let repaired_at = {
-            let mut checked = locked(&self.0);
-            if checked.shape.replace(Arc::clone(shape)).is_none_or(|old| !Arc::ptr_eq(&old, shape))
-            {
-                checked.clean_at = None;
-            }
-            checked.repaired_at
-        };
+    /// A clean check says nothing about another shape.
+    fn note_shape(&self, shape: &Arc<ClusterShape>) {
+        let mut checked = locked(&self.0);
+        if checked.shape.replace(Arc::clone(shape)).is_none_or(|old| !Arc::ptr_eq(&old, shape)) {
+            checked.clean_at = None;
+        }
+    }
 
+    pub(super) async fn repair(&self, cluster: &Cluster) -> Result<(), ApiError> {
+        let Some(shape) = cluster.shape() else { return Ok(()) };
+
+        // Without the Pods, the objects of a group that is going down would look unused.
+        cluster.pods(shape.uuid).listed().await?;
         cluster.groups.update(cluster).await?;
+
+        let repaired_at = locked(&self.0).repaired_at;
         if repaired_at.is_none_or(|at| at.elapsed() > groups::TRUST) {
             for pod in cluster.pods(shape.uuid).matching(|pod| pod.is_node() && !pod.heals()) {
                 watch::end_sidecars(cluster, &pod).await;

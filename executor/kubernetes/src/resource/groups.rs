@@ -1,6 +1,6 @@
 //! The objects of a whole group: headless Services with its name and those of its slots, and its budget.
 //!
-//! They are updated with the Pods, and by a supervising driver. A refusal fails no node, and the plan has warned of it.
+//! They are updated with the Pods, after each change of the shape, and every few seconds. A refusal fails no node, and the plan has warned of it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -121,6 +121,10 @@ impl ResourceHandler for Services {
         Box::pin(self.0.defects.current(&self.0))
     }
 
+    fn repair(&self) -> BoxFuture<'_, Result<(), EffectFailure>> {
+        Box::pin(async move { Ok(self.0.defects.repair(&self.0).await?) })
+    }
+
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {
         forward::known_address(&self.0, lease, port)
     }

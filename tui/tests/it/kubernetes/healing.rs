@@ -270,7 +270,44 @@ fn a_longer_stop_grace_reaches_the_pods_and_spares_the_old_ones() {
         world.expect(0, &["up", "--yes"]);
         assert_eq!(grace(), 60, "a shorter one replaces no Pod");
 
+        write(&world, &(file("1s") + "kubernetes.spec.terminationGracePeriodSeconds = 90\n"));
+        world.expect(0, &["up", "--yes"]);
+        let done = world.expect(0, &["stop", "db", "--yes"]);
+        assert!(!done.err.contains("SIGKILL"), "{done:?}");
+        assert_eq!(world.events_of("killed", "db-0"), [] as [Value; 0]);
+
         world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
+fn edits_that_change_no_revision_reach_the_cluster_without_a_driver() {
+    in_cluster(|cluster| {
+        let world = world(&site("blue", "policy.restart.attempts = 3"));
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(cluster.objects("statefulsets").len(), 0);
+
+        write(&world, &site("blue", ""));
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(cluster.objects("statefulsets").len(), 1);
+        let pod = cluster.pod("web-0")["metadata"]["uid"].clone();
+
+        write(&world, &site("blue", "kubernetes.disruption_budget = 1"));
+        let done = world.expect(0, &["up", "--yes"]);
+        assert!(done.err.contains("kubernetes.disruption_budget"), "{done:?}");
+        assert_eq!(cluster.objects("pdb").len(), 1);
+
+        let set = name(&cluster.objects("statefulsets")[0]).to_owned();
+        cluster.kubectl(&format!("scale statefulset {set} --replicas=2"));
+        write(&world, &site("blue", ""));
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(cluster.objects("pdb").len(), 0);
+        assert_eq!(cluster.objects("statefulsets")[0]["spec"]["replicas"], 1);
+        until_true("the second Pod is gone", || cluster.objects("pods").len() == 1);
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod);
+
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
     });
 }
 

@@ -47,7 +47,8 @@ pub(crate) fn config_changes(
             changes.extend(compare(name, has_nodes, &before, &after));
         }
         let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
-            Keys::of_policy(group, shape.settings(name))
+            let keys = Keys::of_policy(group, shape.settings(name));
+            keys.with_disruption_budget(shape.disruption_budget(group))
         };
         if old != new || base.settings(name) != target.settings(name) {
             let (mut old, mut new) = (policy(old, base), policy(new, target));

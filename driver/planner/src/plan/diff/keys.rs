@@ -97,6 +97,12 @@ impl Keys {
         keys
     }
 
+    /// A revision keeps the budget that it began with, so the present one counts as policy.
+    pub(super) fn with_disruption_budget(mut self, budget: Option<u32>) -> Self {
+        self.set("kubernetes.disruption_budget", budget.map(number));
+        self
+    }
+
     fn set(&mut self, key: &str, value: impl Into<Option<Value>>) {
         if let Some(value) = value.into() {
             self.0.insert(key.to_owned(), Entry { value, is_default: false });

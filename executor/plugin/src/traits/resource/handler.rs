@@ -74,10 +74,17 @@ pub trait ResourceHandler: Send + Sync {
     }
 
     /// For a provider's own services: each of the run's resources that exists but lacks something, with the
-    /// reason. `None` if that is unknown. It also repairs the names and budgets of groups.
+    /// reason. `None` if that is unknown.
     #[doc(hidden)]
     fn defects(&self) -> BoxFuture<'_, Option<Vec<Defect>>> {
         Box::pin(std::future::ready(Some(Vec::new())))
+    }
+
+    /// For a provider's own services: makes the objects that belong to no resource match the shape, such as
+    /// the names and budgets of groups.
+    #[doc(hidden)]
+    fn repair(&self) -> BoxFuture<'_, Result<(), EffectFailure>> {
+        Box::pin(std::future::ready(Ok(())))
     }
 
     /// For a provider's own services: sends the traffic for `group` to the nodes of `serving` only.
