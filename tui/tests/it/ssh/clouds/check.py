@@ -89,7 +89,11 @@ class Checks:
 
     def test_doctor_passes(self):
         # Starting Python for each of its calls is slow, and the test of `up` covers that.
-        program = f'program = ["curl", "-sS", "--data-binary", "@-", "{Relay(self.answer).url}"]'
+        relay = Relay(self.answer)
+        # A call that `doctor` has given up would otherwise share `sys.stdin` with the next test.
+        self.addCleanup(relay.server.shutdown)
+
+        program = f'program = ["curl", "-sS", "--data-binary", "@-", "{relay.url}"]'
         text = re.sub(r"program = \[[^]]*]", program, Path("cluster.toml").read_text())
         Path("doctor.toml").write_text(text)
         output = self.levelhead("doctor", "--provider", self.name, "--file", "doctor.toml")
