@@ -53,7 +53,11 @@ fn group_migrates_to_rented_machines_and_back_across_driver_kills() {
         command.kill().unwrap();
         command.wait().unwrap();
         assert!(!world.alive().is_empty(), "capacity was lost");
-        shows(&world, 0, &format!("migrate gpu --to {to} --yes"), "converged");
+
+        // On a busy machine, the first command may have finished before the kill.
+        let done = world.expect(0, &["migrate", "gpu", "--to", to, "--yes"]);
+        let said = done.out + &done.err;
+        assert!(said.contains("converged") || said.contains("is already on provider"), "{said}");
         assert_eq!((vast.instances().len(), world.pids().len()), (1, 1));
         (on_host(&vast, &world).len(), vast.live().len())
     };
