@@ -42,7 +42,8 @@ pub(crate) fn config_changes(
         };
         if let Some(spec) = spec {
             let has_nodes = old.count > 0 && new.count > 0;
-            let (mut before, mut after) = (Keys::of_spec(&spec), Keys::of_spec(&new.spec));
+            let mut before = Keys::of_spec(&spec);
+            let mut after = Keys::of_spec(&new.spec);
             deploy::describe_redeploy(&mut before, &mut after, target.origin(), new);
             changes.extend(compare(name, has_nodes, &before, &after));
         }
