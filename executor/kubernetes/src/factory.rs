@@ -55,9 +55,7 @@ impl ProviderFactory for KubernetesFactory {
             found.at_start("driver_address", serde_json::json!(options.driver_address));
         }
         // A set would pull the image without the new login when its Pod moves to another machine.
-        if !options.pull_secrets.is_empty() {
-            found.at_start("pull_secrets", serde_json::json!(options.pull_secrets));
-        }
+        found.at_start("pull_secrets", serde_json::json!(options.pull_secrets));
         if !spec.network_attachments().is_empty() {
             found.at_start("cluster_domain", options.cluster_domain);
         }
