@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use driver_sections::{ProviderDecl, ProviderRegistry, provider::containers};
 use driver_syntax::parse::version::FileVersion;
-use executor_plugin::OptionProblem;
+use executor_plugin::{OptionProblem, ProviderFactory};
 use reconciler_core::{
     desired::{ClusterShape, JoinMode, Location, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, PlanHash, ProviderName},
@@ -113,8 +113,17 @@ impl ProviderSupport {
 
     /// The providers that serve domains themselves.
     pub fn clusters(&self) -> Vec<ProviderName> {
+        self.of_kinds(|kind| kind.is_platform())
+    }
+
+    /// The providers whose nodes are containers if they have an image.
+    pub fn with_containers(&self) -> Vec<ProviderName> {
+        self.of_kinds(|kind| kind.runs_containers())
+    }
+
+    fn of_kinds(&self, is_wanted: impl Fn(&dyn ProviderFactory) -> bool) -> Vec<ProviderName> {
         let found = self.providers.iter().filter(|(_, decl)| {
-            self.registry.get(&decl.kind).is_some_and(|kind| kind.is_platform())
+            self.registry.get(&decl.kind).is_some_and(|kind| is_wanted(kind.as_ref()))
         });
         found.map(|(name, _)| name.clone()).collect()
     }

@@ -117,6 +117,7 @@ pub struct PlanJob {
     /// The providers at which slot data is destroyed with the lease.
     losing_data: std::collections::BTreeMap<ProviderName, bool>,
     clusters: Vec<ProviderName>,
+    with_containers: Vec<ProviderName>,
     /// The images that the plan needs. Their ids are part of its hash.
     pub images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
@@ -401,6 +402,7 @@ impl PlanJob {
         run_notes::add_expired(&mut view, &self.target);
         run_notes::leave_out_scheduled(&mut view, &self.target);
         run_notes::add_new_sources(&mut view, &self.base, &self.target);
+        run_notes::add_longer_grace(&mut view, &self.cluster, &self.target, &self.with_containers);
         run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         for job in release::undone_migrations(&self.cluster, &self.base) {
@@ -571,6 +573,7 @@ impl Planner {
             with_data: with_data.map(|group| group.group.clone()).collect_tree(),
             losing_data: state.providers.fit().losing_data(),
             clusters: state.providers.fit().clusters(),
+            with_containers: state.providers.fit().with_containers(),
             outside_window: state.outside_window(change, &target, now),
             face,
             rights: change.rights,

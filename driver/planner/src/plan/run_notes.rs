@@ -3,9 +3,10 @@
 use driver_calendar::cron;
 use driver_protocol::{Plan, PlanGroupView};
 use reconciler_core::{
-    desired::{ClusterShape, ExpiryCause},
+    desired::{ClusterShape, ExpiryCause, GroupKind},
     gateways::{IsCluster, callers_left_behind, has_gateway, is_on_cluster},
-    id::{GroupId, ResourceId},
+    id::{GroupId, ProviderName, ResourceId},
+    observed::ClusterState,
     run::RunDecision,
     run_record::{DataTask, RunRecord},
     time::Timestamp,
@@ -124,6 +125,39 @@ pub(super) fn add_new_sources(plan: &mut Plan, base: &ClusterShape, target: &Clu
         let Some(source) = group.and_then(|group| group.spec.source()) else { continue };
         let noun = if files.added == 1 { "file" } else { "files" };
         add_note(plan, name, format!("Its source `{}` has {} {noun}.", source.dir, files.added));
+    }
+}
+
+/// A container has its own copy of `stop_grace`, which cannot change. `with_containers` are the
+/// providers that run them.
+pub(super) fn add_longer_grace(
+    plan: &mut Plan,
+    cluster: &ClusterState,
+    target: &ClusterShape,
+    with_containers: &[ProviderName],
+) {
+    for group in target.groups().filter(|group| group.spec.shape.image.is_some()) {
+        let name = &group.group;
+        let mut nodes = cluster.group(name).into_iter().flat_map(|seen| seen.records());
+        let keeps_old_grace = nodes.any(|node| {
+            node.revision == group.revision
+                && node.policy.stop_grace < group.policy.stop_grace
+                && node.is_started()
+                && !node.is_completed()
+                && with_containers.contains(&node.spec.provider)
+        });
+        if !keeps_old_grace || group.count == 0 {
+            continue;
+        }
+
+        let warning = "Warning: its containers keep the old `stop_grace` for a shutdown of their engine, or an eviction.";
+        let note = match group.policy.kind {
+            GroupKind::Job => warning.to_owned(),
+            GroupKind::Service => {
+                format!("{warning} Afterwards, run `levelhead restart --rolling {name}`.")
+            }
+        };
+        add_note(plan, name, note);
     }
 }
 

@@ -61,7 +61,7 @@ pub(super) fn output(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn inspect(id: &str) -> Value {
+pub(super) fn inspect(id: &str) -> Value {
     serde_json::from_str::<Value>(&output(Command::new("docker").args(["inspect", id]))).unwrap()[0]
         .take()
 }

@@ -1,6 +1,9 @@
 //! `boot.stop_signal`, `stop_target`, `stdin` and `user` in containers.
 
-use super::support::fleet::{Fleet, group, provider};
+use super::{
+    import::inspect,
+    support::fleet::{Fleet, group, provider},
+};
 use crate::support::world::{World, until_true};
 
 /// A file with one node that runs `script`, and `keys` in its `boot` table.
@@ -47,6 +50,22 @@ fn container_gets_its_user_and_an_open_stdin() {
     let keys = "stdin = \"open\"\nuser = \"1234:99\"";
     let Some(fleet) = Fleet::new(&file(script, keys)) else { return };
     assert_eq!(stopped(&fleet).0, "up as 1234:99\n");
+}
+
+#[test]
+fn a_plan_says_how_a_longer_grace_period_reaches_the_engine() {
+    let with_grace = |grace: &str| file("exec sleep 3600", &format!("stop_grace = \"{grace}\""));
+    let Some(fleet) = Fleet::new(&with_grace("2s")) else { return };
+    let stop_timeout = || inspect(&fleet.node("web-0").id)["Config"]["StopTimeout"].clone();
+    fleet.world.expect(0, &["up", "FILE", "--yes"]);
+
+    fleet.world.write(&with_grace("40s"));
+    let done = fleet.world.expect(0, &["up", "FILE", "--yes"]);
+    assert!(done.err.contains("run `levelhead restart --rolling web"), "{done:?}");
+    assert_eq!(stop_timeout(), 2);
+
+    fleet.world.expect(0, &["restart", "--rolling", "web", "--yes"]);
+    assert_eq!(stop_timeout(), 40);
 }
 
 #[test]
