@@ -2,20 +2,43 @@
 //!
 //! An edit of one may change no node, so a command that starts its own driver must wait for this.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use driver_event_loop::{EventLoop, context::Context};
+use driver_planner::warnings::of_cluster;
+use driver_protocol::DriftView;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
 use reconciler_core::{
+    drift::DriftKind,
     id::{Generation, ProviderName},
     redact::Redacted,
 };
+
+use super::feature::Hosts;
 
 const PERIOD: Duration = Duration::from_secs(5);
 
 pub fn register(event_loop: &mut EventLoop) {
     event_loop.work.register::<RepairCluster>();
+}
+
+/// The cause of each cluster's last failure, and the generation that was to be reached.
+///
+/// It is not journaled, because a new driver tries again before a command ends.
+pub(crate) type Failures = BTreeMap<ProviderName, (Generation, String)>;
+
+pub(crate) fn warnings(cx: &Context) -> Vec<DriftView> {
+    let reason = "a disruption budget, a Service for a name or a StatefulSet is not as declared";
+    let mut warnings = Vec::new();
+
+    for (name, (generation, cause)) in &cx.features.get::<Hosts>().failed_repairs {
+        // A later generation may no longer use the cluster.
+        if *generation == cx.controller.shape().generation {
+            warnings.push(of_cluster(name, DriftKind::Policy, reason, cause));
+        }
+    }
+    warnings
 }
 
 struct RepairCluster;
@@ -63,11 +86,20 @@ impl Work<Context> for RepairCluster {
     }
 
     fn fold(
-        _: &mut Context,
-        _: &ProviderName,
-        _: &Generation,
-        _: Result<(), Failure<Redacted>>,
+        cx: &mut Context,
+        name: &ProviderName,
+        generation: &Generation,
+        result: Result<(), Failure<Redacted>>,
     ) -> Duration {
+        let secrets = cx.controller.providers().secrets();
+        let failure = result.err().map(|why| (*generation, secrets.cleaned(&why.to_string())));
+
+        let failures = &mut cx.features.get_mut::<Hosts>().failed_repairs;
+        let earlier = match failure.clone() {
+            Some(failure) => failures.insert(name.clone(), failure),
+            None => failures.remove(name),
+        };
+        cx.work.has_news |= earlier != failure;
         PERIOD
     }
 

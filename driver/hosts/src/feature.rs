@@ -3,10 +3,12 @@
 use std::{collections::BTreeSet, time::Instant};
 
 use driver_config::delivered::Delivered;
+use driver_controller::snapshot::published::Snapshot;
 use driver_event_loop::{EventLoop, context::Context, feature::Feature};
 use reconciler_core::{durable::Durable, effect::Intent, observed::gateways::Machine};
 
 use super::{
+    cluster_repairs,
     expulsions::{self, Told},
     journal_copies::{self, Copies},
     reverted,
@@ -29,6 +31,7 @@ pub struct Hosts {
     /// When a host has refused this driver for a newer one.
     pub(crate) superseded_at: Option<Instant>,
     pub(crate) revocations: Revocations,
+    pub(crate) failed_repairs: cluster_repairs::Failures,
 }
 
 /// Call it before a kind of work on hosts is registered.
@@ -51,6 +54,10 @@ impl Feature for HostFeature {
 
     fn advance(&self, cx: &mut Context) {
         journal_copies::start_copied_jobs(cx);
+    }
+
+    fn publish(&self, cx: &Context, snapshot: &mut Snapshot) {
+        snapshot.cluster_warnings = cluster_repairs::warnings(cx);
     }
 
     fn before_survey(&self, cx: &mut Context) {

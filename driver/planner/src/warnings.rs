@@ -43,6 +43,26 @@ pub fn as_drift<'a>(
     drift
 }
 
+/// Says that a cluster's objects may not be as declared, because of `cause`.
+pub fn of_cluster(
+    provider: &ProviderName,
+    kind: DriftKind,
+    reason: &str,
+    cause: &str,
+) -> DriftView {
+    DriftView {
+        subject: provider.to_string(),
+        kind,
+        severity: Severity::Warning,
+        repair: Repair::Person,
+        expected: "the declared objects".to_owned(),
+        found: cause.to_owned(),
+        reason: reason.to_owned(),
+        detail: format!("desired=declared;observed={cause}"),
+        way_out: None,
+    }
+}
+
 /// The slot or group that `warning` is about, or `None` if it is not shown as drift.
 fn subject_of(warning: &Warning, cluster: &ClusterState, wanted: &ClusterShape) -> Option<String> {
     // Files that a replacement would lose are a note of its plan.

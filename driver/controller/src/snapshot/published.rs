@@ -69,6 +69,9 @@ pub struct Snapshot {
     /// The receivers of `[notify]` to which deliveries fail.
     #[doc(hidden)]
     pub notify_warnings: Vec<DriftView>,
+    /// The clusters whose objects could not be checked or repaired.
+    #[doc(hidden)]
+    pub cluster_warnings: Vec<DriftView>,
     /// The state of the domains. Without it, readers use the file that the last driver wrote.
     #[doc(hidden)]
     pub gateways: Option<Arc<executor_proxy::gateway_status::GatewayStatus>>,
@@ -129,6 +132,7 @@ impl Snapshot {
             warnings: Arc::default(),
             store_warning: None,
             notify_warnings: Vec::new(),
+            cluster_warnings: Vec::new(),
             gateways: None,
             in_progress: false,
             verifying: false,
@@ -297,7 +301,7 @@ impl Snapshot {
         let mut drift =
             as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape, &self.shape);
         drift.extend(self.supply_drift());
-        drift.extend(self.notify_warnings.iter().cloned());
+        drift.extend(self.notify_warnings.iter().chain(&self.cluster_warnings).cloned());
         drift
     }
 }

@@ -89,7 +89,7 @@ impl Defects {
 
         // Without the Pods, the objects of a group that is going down would look unused.
         cluster.pods(shape.uuid).listed().await?;
-        cluster.groups.update(cluster).await?;
+        let conflicts = cluster.groups.update(cluster).await?;
 
         let repaired_at = locked(&self.0).repaired_at;
         if repaired_at.is_none_or(|at| at.elapsed() > groups::TRUST) {
@@ -99,7 +99,7 @@ impl Defects {
             cluster.sets.repair(cluster, shape.uuid).await?;
             locked(&self.0).repaired_at = Some(Instant::now());
         }
-        Ok(())
+        conflicts.refusal.clone().map_or(Ok(()), Err)
     }
 
     /// A group without ready Pods is reported as down, and endpoints follow a Pod with a delay.
@@ -108,12 +108,18 @@ impl Defects {
         cluster: &Cluster,
         shape: &ClusterShape,
     ) -> Result<Vec<Defect>, ApiError> {
+        cluster.pods(shape.uuid).listed().await?;
+
+        // Only a driver repairs. Without one, no label is about to be set, and no second check follows.
+        let has_driver = locked(&self.0).repaired_at.is_some();
+
         let mut lacking = Vec::new();
         for (name, service) in shape.services() {
             let group = names::label(service.group.as_str());
             let serves = |pod: &Pod| {
                 let labels = &pod.metadata.labels;
-                labels.group == group && labels.serving == "true" && pod.unready().is_none()
+                let is_due = labels.serving == "true" || !has_driver;
+                labels.group == group && is_due && pod.is_node() && pod.unready().is_none()
             };
             if cluster.pods(shape.uuid).any(serves)
                 && endpoints::ready(cluster, shape.uuid, name)
@@ -128,7 +134,7 @@ impl Defects {
         let why = Redacted::new(
             "its Service has no ready endpoints, although it has ready Pods; see `kubectl get endpointslices`",
         );
-        let lasting = lacking.into_iter().filter(|name| earlier.contains(name));
+        let lasting = lacking.into_iter().filter(|name| !has_driver || earlier.contains(name));
         Ok(lasting.map(|name| Defect { id: ResourceId::service(name), why: why.clone() }).collect())
     }
 

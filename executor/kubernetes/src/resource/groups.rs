@@ -1,6 +1,7 @@
 //! The objects of a whole group: headless Services with its name and those of its slots, and its budget.
 //!
-//! They are updated with the Pods, after each change of the shape, and every few seconds. A refusal fails no node, and the plan has warned of it.
+//! They are updated with the Pods, after each change of the shape, and every few seconds. A refusal is
+//! reported, and fails no node.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use reconciler_model::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
@@ -47,7 +48,7 @@ struct Wanted {
     serving: BTreeSet<String>,
 }
 
-/// The names that the run's Pods cannot rely on.
+/// The names and objects that the run's Pods cannot rely on.
 #[derive(Default)]
 pub(crate) struct Conflicts {
     /// The names of groups that lead to another run.
@@ -56,6 +57,8 @@ pub(crate) struct Conflicts {
     pub(crate) slots: Vec<String>,
     /// The wanted objects that the run does not have.
     pub(crate) unavailable: BTreeSet<String>,
+    /// The first write that the cluster refused, as a quota or a policy may.
+    pub(crate) refusal: Option<ApiError>,
 }
 
 #[derive(Default)]
@@ -129,9 +132,12 @@ impl Groups {
 
         let wanted = wanted(cluster, &shape);
         if applied.wanted != wanted || applied.at.is_none_or(|at| at.elapsed() > TRUST) {
-            let conflicts = Box::pin(apply_names(cluster, &shape, &wanted)).await?;
+            let mut conflicts = Box::pin(apply_names(cluster, &shape, &wanted)).await?;
+
             let budgets = list(cluster, BUDGETS).await?;
-            Box::pin(apply(cluster, &shape, BUDGETS, &wanted.budgets, &budgets)).await?;
+            let written =
+                Box::pin(apply(cluster, &shape, BUDGETS, &wanted.budgets, &budgets)).await?;
+            conflicts.refusal = conflicts.refusal.or(written.refusal);
             recount(cluster, &wanted, &budgets).await?;
             *applied = Applied { wanted, at: Some(Instant::now()), conflicts: Arc::new(conflicts) };
         }
@@ -192,7 +198,10 @@ async fn apply_names(
             }
         }
     }
-    conflicts.unavailable.extend(apply(cluster, shape, SERVICES, &specs, &found).await?);
+
+    let written = apply(cluster, shape, SERVICES, &specs, &found).await?;
+    conflicts.unavailable.extend(written.unavailable);
+    conflicts.refusal = written.refusal;
 
     let is_of_another_run =
         |name: &String| found.get(name).is_some_and(|(it, _)| it.labels.run != run);
@@ -227,25 +236,43 @@ fn unless_refused<T>(result: Result<T, ApiError>) -> Result<Option<T>, ApiError>
     }
 }
 
-/// Returns the names in `specs` that the run could not get.
+/// The part of an update that did not succeed.
+#[derive(Default)]
+struct Written {
+    /// The names that the run could not get.
+    unavailable: Vec<String>,
+    refusal: Option<ApiError>,
+}
+
+impl Written {
+    fn unless_refused<T>(&mut self, result: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
+        if let Err(error) = &result {
+            self.refusal.get_or_insert_with(|| error.clone());
+        }
+        unless_refused(result)
+    }
+}
+
 async fn apply(
     cluster: &Cluster,
     shape: &ClusterShape,
     kind: &str,
     specs: &Specs,
     found: &Found,
-) -> Result<Vec<String>, ApiError> {
+) -> Result<Written, ApiError> {
     let (api, run) = (&cluster.api, shape.uuid.to_string());
-    let mut unavailable = Vec::new();
+    let mut written = Written::default();
 
     for (name, (metadata, spec)) in found {
         let is_own = metadata.labels.run == run && metadata.labels.provider == cluster.name;
         match specs.get(name) {
-            Some(_) if metadata.labels.run != run => unavailable.push(name.clone()),
+            Some(_) if metadata.labels.run != run => written.unavailable.push(name.clone()),
             Some(wanted) if is_own && !drift::is_intact(wanted, spec) => {
-                unless_refused(api.patch(kind, "", metadata, drift::patch(wanted.clone())).await)?;
+                written.unless_refused(
+                    api.patch(kind, "", metadata, drift::patch(wanted.clone())).await,
+                )?;
             }
-            None if is_own => drop(unless_refused(api.delete(kind, metadata, None).await)?),
+            None if is_own => drop(written.unless_refused(api.delete(kind, metadata, None).await)?),
             Some(_) | None => {}
         }
     }
@@ -258,15 +285,12 @@ async fn apply(
     }
 
     for batch in missing.chunks(CREATES_AT_ONCE) {
-        let mut creates = Vec::new();
-        for object in batch {
-            creates.push(async { unless_refused(api.create_or_get::<Object>(kind, object).await) });
-        }
-        for (object, made) in batch.iter().zip(try_join_all(creates).await?) {
-            if made.is_none_or(|made| made.metadata.labels.run != run) {
-                unavailable.extend(object["metadata"]["name"].as_str().map(str::to_owned));
+        let creates = batch.iter().map(|object| api.create_or_get::<Object>(kind, object));
+        for (object, made) in batch.iter().zip(join_all(creates).await) {
+            if written.unless_refused(made)?.is_none_or(|made| made.metadata.labels.run != run) {
+                written.unavailable.extend(object["metadata"]["name"].as_str().map(str::to_owned));
             }
         }
     }
-    Ok(unavailable)
+    Ok(written)
 }

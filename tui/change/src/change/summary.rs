@@ -1,8 +1,8 @@
 //! Prints the result of a change that has converged or is held.
 
 use driver_protocol::{
-    Edit, FileProblemKind, GroupView, OutstandingKind, OutstandingView, Plan, ResourceView,
-    RunState, RunView, UpdateView,
+    DriftView, Edit, FileProblemKind, GroupView, OutstandingKind, OutstandingView, Plan,
+    ResourceView, RunState, RunView, UpdateView,
     status::{Features, Status},
 };
 use reconciler_core::{drift::DriftKind, id::GroupId, resource::ResourceStatus};
@@ -123,15 +123,21 @@ fn warn_of_unused_file(context: &Context, edit: &Edit, view: &RunView) {
     }
 }
 
-/// A warning for each group whose nodes lack an edit of their provider's options. The plan has said
-/// so too, but it may have scrolled away, and `apply --confirm` prints none.
-fn outdated_options(context: &Context, view: &RunView) -> Vec<String> {
+/// A warning for each group whose nodes lack an edit of their provider's options, and for each cluster
+/// that has not taken an edit. A plan may have scrolled away, and `apply --confirm` prints none.
+fn unapplied_edits(context: &Context, view: &RunView) -> Vec<String> {
     let is_group = |subject: &str| view.groups.iter().any(|group| group.group.as_str() == subject);
-    view.drift
-        .iter()
-        .filter(|drift| drift.kind == DriftKind::Revision && is_group(&drift.subject))
-        .map(|drift| context.hints.text(&format!("warning: {}: {}", drift.subject, drift.reason)))
-        .collect()
+    let is_provider = |subject: &str| view.providers.iter().any(|one| one.name.as_str() == subject);
+
+    let mut lines = Vec::new();
+    for DriftView { subject, kind, reason, found, .. } in &view.drift {
+        if *kind == DriftKind::Revision && is_group(subject) {
+            lines.push(context.hints.text(&format!("warning: {subject}: {reason}")));
+        } else if *kind == DriftKind::Policy && is_provider(subject) {
+            lines.push(format!("warning: {subject}: {reason}: {found}"));
+        }
+    }
+    lines
 }
 
 pub(super) async fn show(
@@ -168,7 +174,7 @@ pub(super) async fn show(
         ending = deploy.result(&session.link, view, held).await;
     }
     if matches!(edit, Edit::File { .. }) {
-        ending.extend(outdated_options(context, view));
+        ending.extend(unapplied_edits(context, view));
     }
     // A `down` that is held cannot know yet which volumes will be left. After a rollback the addresses
     // are as they were, and would push the cause off the screen.
