@@ -12,11 +12,16 @@ use driver_controller::{
     options::Options,
     snapshot::published::Snapshot,
 };
-use driver_event_loop::providers::build_provider;
+use driver_event_loop::{providers::build_provider, resources::defects};
+use driver_planner::warnings::of_cluster;
+use driver_protocol::DriftView;
+use executor_plugin::ResourceDirectory;
 use reconciler_core::{
+    drift::DriftKind,
     effect::Inspection,
     fold::Fact,
     id::{LogicalNodeId, ProviderName},
+    run_record::RunFact,
     tree::CollectTree as _,
 };
 
@@ -24,6 +29,8 @@ use super::{offline::Offline, offline_inspect};
 
 /// How long one provider may take before its remaining nodes are reported as stale.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same for the checks of a cluster, which also ask its load balancer for a certificate.
+const CLUSTER_TIMEOUT: Duration = INSPECT_TIMEOUT.saturating_mul(2);
 
 /// A run without a driver, after inspecting the nodes that could be inspected.
 #[derive(Debug)]
@@ -79,8 +86,12 @@ impl Offline {
             };
             tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
         }
+
+        let mut cluster_warnings = Vec::new();
         if with_resources {
-            inspect_resources(&mut state, options, &providers).await;
+            let directory = inspect_resources(&mut state, options, &providers).await;
+            cluster_warnings = inspect_clusters(&mut state, &providers, &directory).await;
+
             let shape = Arc::clone(state.shape());
             let asked =
                 tokio::time::timeout(INSPECT_TIMEOUT, driver_gateway::inspect(&shape, &providers));
@@ -90,7 +101,7 @@ impl Offline {
         }
         let published = self.publish(state, (options.clock)());
         Inspected {
-            published: Snapshot { warnings: Arc::new(warnings), ..published },
+            published: Snapshot { warnings: Arc::new(warnings), cluster_warnings, ..published },
             stale: unchecked,
         }
     }
@@ -126,7 +137,44 @@ impl Offline {
 }
 
 /// Folds the inspections of resources, unless they take too long.
-async fn inspect_resources(state: &mut Controller, options: &Options, providers: &Providers) {
-    let inspect = offline_inspect::inspect_resources(state, options, providers);
+async fn inspect_resources(
+    state: &mut Controller,
+    options: &Options,
+    providers: &Providers,
+) -> ResourceDirectory {
+    let directory = ResourceDirectory::default();
+    let inspect = offline_inspect::inspect_resources(state, options, providers, &directory);
     tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
+    directory
+}
+
+/// Replaces the defects that the last driver has journaled by the present ones. Returns a warning if a
+/// cluster does not tell, and those then stay.
+async fn inspect_clusters(
+    state: &mut Controller,
+    providers: &Providers,
+    directory: &ResourceDirectory,
+) -> Vec<DriftView> {
+    let mut clusters = providers.clone();
+    clusters.retain(|_, provider| provider.abilities().services.is_some());
+    if clusters.is_empty() || state.shape().origin().down {
+        return Vec::new();
+    }
+
+    directory.set_shape(Arc::clone(state.shape()));
+    let mut supports = state.cluster().run_record().supports.clone();
+    supports.retain(|support| !defects::is_defect(support));
+
+    for (name, cluster) in &clusters {
+        let asked = tokio::time::timeout(CLUSTER_TIMEOUT, defects::of(cluster.as_ref())).await;
+        let Ok(Some(found)) = asked else {
+            let reason = "it is unknown whether its Services have endpoints";
+            let cause = "a request without an answer";
+            return vec![of_cluster(name, DriftKind::PartlyObserved, reason, cause)];
+        };
+        supports.extend(found);
+    }
+
+    state.cluster.fold_run_record(RunFact::Supports(supports));
+    Vec::new()
 }

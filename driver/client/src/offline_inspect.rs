@@ -43,7 +43,7 @@ pub(crate) async fn observe(
     more: impl FnOnce(&Controller) -> Vec<(LogicalNodeId, AttemptId)>,
 ) {
     let (mut open, _) = list_for(state, options, providers, change).await;
-    inspect_resources(state, options, providers).await;
+    inspect_resources(state, options, providers, &ResourceDirectory::default()).await;
     // A driver inspects these before it acts. Otherwise the plan could differ from its steps.
     open.extend(state.cluster().missing());
     open.extend(more(state));
@@ -66,15 +66,15 @@ pub(crate) async fn observe(
     let _the_rest_stays_unknown = tokio::time::timeout(FIRST_ROUND_TIMEOUT, folding).await;
 }
 
-/// Folds an inspection of each resource.
+/// Folds an inspection of each resource. The providers keep `directory`.
 pub(crate) async fn inspect_resources(
     state: &mut Controller,
     options: &Options,
     providers: &Providers,
+    directory: &ResourceDirectory,
 ) {
-    let directory = ResourceDirectory::default();
     directory.replace(state.cluster().resources().cloned());
-    let (handlers, fence) = (Handlers::new(options, providers, &directory), state.fence());
+    let (handlers, fence) = (Handlers::new(options, providers, directory), state.fence());
     let records: Vec<_> =
         state.cluster().resources().filter(|it| needs_inspections(it)).cloned().collect();
     let inspections = join_all(records.iter().map(|record| handlers.inspect(record, fence))).await;

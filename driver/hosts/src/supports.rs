@@ -3,10 +3,14 @@
 use std::{io, sync::Arc, time::Duration};
 
 use checkpoint::{etcd::Cluster, store::Commit};
-use driver_event_loop::{EventLoop, context::Context};
+use driver_event_loop::{
+    EventLoop,
+    context::Context,
+    resources::defects::{self, is_defect},
+};
 use driver_gateway::Hub;
 use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::{Defect, Provider, permit::Permit};
+use executor_plugin::{Provider, permit::Permit};
 use executor_util::task::spawn_blocking;
 use futures_util::future::{join, join_all};
 use reconciler_core::{
@@ -96,7 +100,7 @@ impl Work<Context> for CheckSupports {
             let relays: Vec<_> = hosts.iter().map(|host| relays(host, &permit, run)).collect();
             let (members, relays) = join(join_all(members), join_all(relays)).await;
             found.extend(members.into_iter().chain(relays.into_iter().flatten()));
-            found.extend(defects(&clusters).await.unwrap_or(earlier));
+            found.extend(defects_of(&clusters).await.unwrap_or(earlier));
             Ok(found)
         }))
     }
@@ -172,17 +176,10 @@ fn clusters(cx: &Context) -> impl Iterator<Item = &Arc<dyn Provider>> {
     cx.work.providers.values().filter(|provider| provider.abilities().services.is_some())
 }
 
-const fn is_defect(support: &Support) -> bool {
-    matches!(support.kind, SupportKind::Resource { .. })
-}
-
-async fn defects(clusters: &[Arc<dyn Provider>]) -> Option<Vec<Support>> {
+async fn defects_of(clusters: &[Arc<dyn Provider>]) -> Option<Vec<Support>> {
     let mut found = Vec::new();
     for cluster in clusters {
-        for Defect { id, why } in cluster.abilities().services?.defects().await? {
-            let kind = SupportKind::Resource { id };
-            found.push(Support { kind, host: None, trouble: Some(why) });
-        }
+        found.extend(defects::of(cluster.as_ref()).await?);
     }
     Some(found)
 }

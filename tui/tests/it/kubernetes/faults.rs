@@ -127,6 +127,7 @@ fn a_service_that_is_added_to_ready_pods_waits_for_its_endpoints() {
         // Nor is a Service whole that has lost them.
         let frozen = Frozen::new("kube-controller-manager");
         cluster.kubectl("delete endpointslices -l kubernetes.io/service-name=it-web");
+        until_shown(&world, &["status"], "is incomplete: its Service has no ready endpoints");
         world.expect(75, &["up", "--yes", "--timeout", "15s"]);
         drop(frozen);
         world.expect(0, &["up", "--yes"]);

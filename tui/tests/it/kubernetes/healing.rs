@@ -54,6 +54,15 @@ fn evict(cluster: &Cluster) {
     });
 }
 
+fn renew_credentials(cluster: &Cluster) {
+    cluster.kubectl("create serviceaccount levelhead");
+    let (token, path) =
+        (cluster.kubectl("create token levelhead"), std::env::var("KUBECONFIG").unwrap());
+    let config = fs::read_to_string(&path).unwrap();
+    let (start, _old) = config.split_once("token: ").unwrap();
+    fs::write(path, format!("{start}token: {}}}}}]\n", token.trim())).unwrap();
+}
+
 fn crash(cluster: &Cluster) {
     cluster.kubectl(&format!("exec {} -- touch /tmp/crash", name(&cluster.pod("web-0"))));
 }
@@ -167,12 +176,7 @@ fn edits_of_our_fields_are_undone_and_those_of_others_stay() {
 
         cluster.kubectl("delete serviceaccount levelhead");
         until_shown(&world, &["status"], "is incomplete: the cluster rejects the credentials");
-        cluster.kubectl("create serviceaccount levelhead");
-        let (token, path) =
-            (cluster.kubectl("create token levelhead"), std::env::var("KUBECONFIG").unwrap());
-        let config = fs::read_to_string(&path).unwrap();
-        let (start, _old) = config.split_once("token: ").unwrap();
-        fs::write(path, format!("{start}token: {}}}}}]\n", token.trim())).unwrap();
+        renew_credentials(cluster);
         world.expect(0, &["down", "--yes"]);
     });
 }
@@ -308,6 +312,74 @@ fn edits_that_change_no_revision_reach_the_cluster_without_a_driver() {
 
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
+    });
+}
+
+#[test]
+fn a_refused_budget_and_added_pull_secrets_are_reported() {
+    in_cluster(|cluster| {
+        let mut world = world(&site("blue", ""));
+        world.expect(0, &["up", "--yes"]);
+
+        cluster.kubectl("create quota none --hard=count/poddisruptionbudgets.policy=0");
+        until_true("the quota counts", || {
+            !cluster.kubectl("get quota none -o jsonpath={.status.used}").trim().is_empty()
+        });
+
+        let file = site("blue", "kubernetes.disruption_budget = 1");
+        write(&world, &format!("pull_secrets = ['login']\n{file}"));
+        let done = world.expect(0, &["up", "--yes"]);
+        assert!(done.err.contains("warning: k8s: a disruption budget"), "{done:?}");
+        assert!(done.err.contains("exceeded quota"), "{done:?}");
+        assert!(done.err.contains("found different pull_secrets"), "{done:?}");
+
+        world.drive();
+        until_shown(&world, &["status"], "exceeded quota");
+        cluster.kubectl("delete quota none");
+        until_true("the budget exists", || cluster.objects("pdb").len() == 1);
+        until_true("the warning ends", || !world.run(&["status"]).out.contains("exceeded quota"));
+
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
+fn status_without_a_driver_asks_for_endpoints_and_names_rejected_credentials() {
+    in_cluster(|cluster| {
+        let world =
+            world(&site("blue", "").replace("domains = [\"shop.test\"]\ntls = false\n", ""));
+        let status = || world.run(&["status"]).out;
+        world.expect(0, &["up", "--yes"]);
+        assert!(!status().contains("problem"), "{}", status());
+
+        cluster.kubectl(&format!("label pod {} levelhead/serving-", name(&cluster.pod("web-0"))));
+        until_shown(&world, &["status"], "is incomplete: its Service has no ready endpoints");
+        world.expect(0, &["up", "--yes"]);
+        assert!(!status().contains("problem"), "{}", status());
+
+        cluster.kubectl("delete serviceaccount levelhead");
+        until_shown(&world, &["status"], "is incomplete: the cluster rejects the credentials");
+        renew_credentials(cluster);
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+/// The kubelet gets a liveness probe only if it may restart the node.
+#[test]
+fn a_liveness_probe_that_may_no_longer_restart_leaves_the_kubelet() {
+    in_cluster(|cluster| {
+        let probe = "policy.probes.liveness = { exec = ['true'], interval = '1s' }";
+        let has_probe =
+            || cluster.pod("web-0")["spec"]["containers"][0]["livenessProbe"].is_object();
+        let world = world(&site("blue", probe));
+        world.expect(0, &["up", "--yes"]);
+        assert!(has_probe());
+
+        write(&world, &site("blue", &format!("{probe}\npolicy.probes.liveness_restarts = 0")));
+        world.expect(0, &["up", "--yes"]);
+        assert!(!has_probe());
+
+        world.expect(0, &["down", "--yes"]);
     });
 }
 
