@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use executor_plugin::{EffectContext, Stopped};
 use reconciler_model::effect::EffectFailure;
+use serde_json::Value;
 
 use super::state::Run;
 use crate::{
@@ -103,9 +104,13 @@ fn grace_period(cluster: &Cluster, identity: &Identity, pod: &Pod, own: Duration
 
     // A longer `stop_grace` replaces the Pods, and the old ones need that time too.
     let grace = own.max(Duration::from_millis(group.policy.stop_grace.get())) + delay;
-    let is_overridden =
-        GroupTable::read(&group.spec).0.spec.contains_key("terminationGracePeriodSeconds");
-    if is_overridden { grace.max(of_pod) } else { grace }
+
+    // The same goes for an edit of `kubernetes.spec`.
+    let table = GroupTable::read(&group.spec).0;
+    match table.spec.get("terminationGracePeriodSeconds").and_then(Value::as_u64) {
+        Some(seconds) => grace.max(of_pod).max(Duration::from_secs(seconds)),
+        None => grace,
+    }
 }
 
 /// Kubernetes keeps a deleted claim only while a Pod has it, even one that has ended. Removing that

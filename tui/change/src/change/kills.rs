@@ -43,7 +43,9 @@ impl Kills {
 
     fn warn(&mut self, event: &EventView) {
         let advice = match event.kind.as_str() {
-            Notice::KILLED => "for a clean shutdown, raise boot.stop_grace or set boot.stop_signal",
+            Notice::KILLED => {
+                "for a clean shutdown, raise boot.stop_grace or set boot.stop_signal, and apply the file before the next stop"
+            }
             Notice::CUT_OFF => "to give connections more time, raise `drain` in the service",
             _ => return,
         };
