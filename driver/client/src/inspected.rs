@@ -169,7 +169,7 @@ async fn inspect_clusters(
         let asked = tokio::time::timeout(CLUSTER_TIMEOUT, defects::of(cluster.as_ref())).await;
         let Ok(Some(found)) = asked else {
             let reason = "it is unknown whether its Services have endpoints";
-            let cause = "a request without an answer";
+            let cause = "a request that failed or was refused";
             return vec![of_cluster(name, DriftKind::PartlyObserved, reason, cause)];
         };
         supports.extend(found);

@@ -29,7 +29,7 @@ pub fn register(event_loop: &mut EventLoop) {
 pub(crate) type Failures = BTreeMap<ProviderName, (Generation, String)>;
 
 pub(crate) fn warnings(cx: &Context) -> Vec<DriftView> {
-    let reason = "a disruption budget, a Service for a name or a StatefulSet is not as declared";
+    let reason = "some objects in the cluster are not as declared";
     let mut warnings = Vec::new();
 
     for (name, (generation, cause)) in &cx.features.get::<Hosts>().failed_repairs {

@@ -81,6 +81,8 @@ pub(crate) struct SetSpec {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct SetStatus {
     pub(crate) observed_generation: u64,
+    /// The name of its present template.
+    pub(crate) update_revision: String,
 }
 
 impl Set {

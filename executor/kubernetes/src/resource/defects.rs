@@ -1,6 +1,7 @@
 //! Finds the Services and Ingresses that visitors cannot use, and the claims that are deleted or have not grown.
 
 use std::{
+    collections::BTreeSet,
     io,
     net::{TcpStream, ToSocketAddrs as _},
     sync::{Arc, Mutex},
@@ -10,7 +11,8 @@ use std::{
 use executor_plugin::Defect;
 use executor_util::mutex::locked;
 use reconciler_model::{
-    desired::ClusterShape,
+    desired::{ClusterShape, GroupKind},
+    effect::EffectFailure,
     id::{ResourceId, ResourceName},
     redact::Redacted,
 };
@@ -31,11 +33,12 @@ use super::{
 use crate::{
     access::usage::quantity,
     api::{
-        client::{CLAIMS, INGRESSES},
-        error::ApiError,
+        client::{CLAIMS, INGRESSES, SLICES},
+        error::{ApiError, invalid},
         objects::Pod,
     },
     context::Cluster,
+    lease::identity::Identity,
     names,
     workload::watch,
 };
@@ -84,7 +87,8 @@ impl Defects {
         }
     }
 
-    pub(super) async fn repair(&self, cluster: &Cluster) -> Result<(), ApiError> {
+    /// Fails with all that is still not as declared afterwards.
+    pub(super) async fn repair(&self, cluster: &Cluster) -> Result<(), EffectFailure> {
         let Some(shape) = cluster.shape() else { return Ok(()) };
 
         // Without the Pods, the objects of a group that is going down would look unused.
@@ -99,7 +103,22 @@ impl Defects {
             cluster.sets.repair(cluster, shape.uuid).await?;
             locked(&self.0).repaired_at = Some(Instant::now());
         }
-        conflicts.refusal.clone().map_or(Ok(()), Err)
+
+        let mut left: BTreeSet<_> = conflicts.refusal.iter().map(ToString::to_string).collect();
+        for pod in cluster.sets.edited_pods(cluster, shape.uuid).await {
+            let Some(Identity { slot, .. }) = Identity::of(&pod.metadata) else { continue };
+            let Some(group) = shape.group(&slot.group) else { continue };
+
+            // A job cannot be restarted without a loss, and its next run gets a new Pod anyway.
+            if group.policy.kind == GroupKind::Service {
+                let name = &group.group;
+                left.insert(format!(
+                    "a Pod of {name} has an edit that was made with another tool; to undo it, run `levelhead restart --rolling {name}`"
+                ));
+            }
+        }
+
+        if left.is_empty() { Ok(()) } else { Err(invalid(Vec::from_iter(left).join("; "))) }
     }
 
     /// A group without ready Pods is reported as down, and endpoints follow a Pod with a delay.
@@ -121,12 +140,17 @@ impl Defects {
                 let is_due = labels.serving == "true" || !has_driver;
                 labels.group == group && is_due && pod.is_node() && pod.unready().is_none()
             };
-            if cluster.pods(shape.uuid).any(serves)
-                && endpoints::ready(cluster, shape.uuid, name)
-                    .await?
-                    .is_some_and(|ready| ready.is_empty())
-            {
-                lacking.push(name.clone());
+            if !cluster.pods(shape.uuid).any(serves) {
+                continue;
+            }
+
+            match endpoints::ready(cluster, shape.uuid, name).await? {
+                Some(ready) if ready.is_empty() => lacking.push(name.clone()),
+                // If the Role cannot tell, a plan warns. `status` must not pass that off as a result.
+                None if !has_driver => drop(
+                    cluster.api.list::<IgnoredAny>(SLICES, &cluster.selector(shape.uuid)).await?,
+                ),
+                Some(_) | None => {}
             }
         }
 

@@ -122,7 +122,7 @@ impl ResourceHandler for Services {
     }
 
     fn repair(&self) -> BoxFuture<'_, Result<(), EffectFailure>> {
-        Box::pin(async move { Ok(self.0.defects.repair(&self.0).await?) })
+        Box::pin(self.0.defects.repair(&self.0))
     }
 
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {

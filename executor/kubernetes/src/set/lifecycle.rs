@@ -19,7 +19,7 @@ use crate::{
     resource::claims,
 };
 
-const POLL: Duration = Duration::from_millis(100);
+pub(super) const POLL: Duration = Duration::from_millis(100);
 
 /// Stores `spec` in the lease, for the handover and for repairs.
 pub(crate) async fn store(cluster: &Cluster, lease: &Meta, spec: &Value) -> Result<(), ApiError> {

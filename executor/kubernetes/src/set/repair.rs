@@ -1,7 +1,8 @@
 //! Finds out whether the run can have sets, and undoes edits and deletions of them.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -24,12 +25,16 @@ use crate::{
 
 /// The time after which a missing right is asked for again.
 const REFUSAL_LASTS: Duration = Duration::from_secs(3);
+/// The time that the controller gets to notice a repair. Otherwise the next check judges the set's Pod.
+const CONTROLLER_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Default)]
 pub(crate) struct Sets {
     support: Mutex<Option<(Instant, Support)>>,
     /// The generation at which each edited set was last repaired, by its UID.
     repaired: Mutex<BTreeMap<String, u64>>,
+    /// The UIDs of the Pods that a set has created from another template than its present one.
+    from_other_templates: Mutex<BTreeSet<String>>,
 }
 
 impl Sets {
@@ -88,8 +93,67 @@ impl Sets {
                 restore(cluster, &pod.metadata.name, name).await?;
             }
         }
+        drop(repaired);
+
+        *self.from_other_templates.lock().await = from_other_templates(cluster, run, &sets).await?;
         Ok(())
     }
+
+    /// The Pods that differ from the file although their sets do not. Only a new Pod undoes that.
+    pub(crate) async fn edited_pods(&self, cluster: &Cluster, run: Uuid) -> Vec<Arc<Pod>> {
+        let uids = self.from_other_templates.lock().await;
+        cluster.pods(run).matching(|pod| {
+            let is_edited = pod.metadata.has_edited_image || uids.contains(&pod.metadata.uid);
+            is_edited && !pod.is_deleted()
+        })
+    }
+}
+
+/// A set may have replaced its Pod between an edit and the repair. `sets` are from before the repair.
+async fn from_other_templates(
+    cluster: &Cluster,
+    run: Uuid,
+    sets: &[Set],
+) -> Result<BTreeSet<String>, ApiError> {
+    let until = Instant::now() + CONTROLLER_WAIT;
+    let edited: BTreeSet<_> = sets
+        .iter()
+        .filter(|set| set.metadata.generation > 1)
+        .map(|set| set.metadata.name.as_str())
+        .collect();
+
+    // The driver creates a node's first Pod, which therefore names no template.
+    let pods = cluster.pods(run).matching(|pod| {
+        let set = names::set_of(&pod.metadata.name);
+        !pod.metadata.labels.template.is_empty() && set.is_some_and(|set| edited.contains(set))
+    });
+
+    let mut uids = BTreeSet::new();
+    for pod in pods {
+        let template = present_template(cluster, &pod.metadata.name, until).await?;
+        if template.is_some_and(|template| template != pod.metadata.labels.template) {
+            uids.insert(pod.metadata.uid.clone());
+        }
+    }
+    Ok(uids)
+}
+
+/// The template of the set of `pod`. `None` if that is gone, or if its controller still lags at `until`.
+async fn present_template(
+    cluster: &Cluster,
+    pod: &str,
+    until: Instant,
+) -> Result<Option<String>, ApiError> {
+    while let Some(set) = lifecycle::find(cluster, pod).await? {
+        if set.status.observed_generation >= set.metadata.generation {
+            return Ok(Some(set.status.update_revision));
+        }
+        if Instant::now() >= until {
+            break;
+        }
+        tokio::time::sleep(lifecycle::POLL).await;
+    }
+    Ok(None)
 }
 
 /// True for a Pod that has outlived its set. Until its handover, the lease is its controller.

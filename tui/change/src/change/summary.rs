@@ -134,7 +134,7 @@ fn unapplied_edits(context: &Context, view: &RunView) -> Vec<String> {
         if *kind == DriftKind::Revision && is_group(subject) {
             lines.push(context.hints.text(&format!("warning: {subject}: {reason}")));
         } else if *kind == DriftKind::Policy && is_provider(subject) {
-            lines.push(format!("warning: {subject}: {reason}: {found}"));
+            lines.push(context.hints.text(&format!("warning: {subject}: {reason}: {found}")));
         }
     }
     lines

@@ -5,6 +5,7 @@ mod config;
 mod declarations;
 mod drains;
 mod driver_pod;
+mod edits;
 mod failures;
 mod faults;
 mod guarded;
