@@ -15,7 +15,7 @@ use crate::{
     api::{
         client::{PODS, STATEFUL_SETS},
         error::ApiError,
-        objects::{Pod, Set},
+        objects::{Meta, Pod, Set},
     },
     context::Cluster,
     lease::lifecycle::Lease,
@@ -25,7 +25,7 @@ use crate::{
 
 /// The time after which a missing right is asked for again.
 const REFUSAL_LASTS: Duration = Duration::from_secs(3);
-/// The time that the controller gets to notice a repair. Otherwise the next check judges the set's Pod.
+/// The time that a set's controller gets to settle after an edit or a repair. The next check tries again.
 const CONTROLLER_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Default)]
@@ -81,10 +81,10 @@ impl Sets {
             let Some(spec) = lifecycle::stored(cluster, &lease).await? else { continue };
 
             tracing::warn!(name = metadata.name, "restoring a StatefulSet that was edited");
-            let unchanged = json!({"resourceVersion": metadata.resource_version});
-            let patch = json!({"metadata": unchanged, "spec": spec});
-            let set: Set = cluster.api.patched(STATEFUL_SETS, "", metadata, patch).await?;
-            repaired.insert(set.metadata.uid, set.metadata.generation);
+            if let Some(Set { metadata, .. }) = write_back(cluster, metadata.clone(), &spec).await?
+            {
+                repaired.insert(metadata.uid, metadata.generation);
+            }
         }
 
         for pod in cluster.pods(run).matching(lacks_controller) {
@@ -106,6 +106,31 @@ impl Sets {
             let is_edited = pod.metadata.has_edited_image || uids.contains(&pod.metadata.uid);
             is_edited && !pod.is_deleted()
         })
+    }
+}
+
+/// Writes `spec` to the active set that had `metadata`. `None` if it has been stopped since.
+async fn write_back(
+    cluster: &Cluster,
+    mut metadata: Meta,
+    spec: &Value,
+) -> Result<Option<Set>, ApiError> {
+    let until = Instant::now() + CONTROLLER_WAIT;
+    loop {
+        let unchanged = json!({"resourceVersion": metadata.resource_version});
+        let patch = json!({"metadata": unchanged, "spec": spec});
+        match cluster.api.patched(STATEFUL_SETS, "", &metadata, patch).await {
+            // The controller writes the set's status several times after an edit.
+            Err(error) if error.has_code(409) && Instant::now() < until => {}
+            result => return result.map(Some),
+        }
+
+        match cluster.api.get::<Set>(STATEFUL_SETS, &metadata.name).await? {
+            Some(set) if set.is_active() && set.metadata.uid == metadata.uid => {
+                metadata = set.metadata;
+            }
+            Some(_) | None => return Ok(None),
+        }
     }
 }
 
