@@ -6,7 +6,13 @@
 use std::time::Duration;
 
 use driver_controller::clock::millis;
-use reconciler_core::{fold::Fact, id::ResourceId, resource::ResourceFact, time::Millis};
+use reconciler_core::{
+    desired::ProbeKind,
+    fold::Fact,
+    id::{AttemptId, ResourceId},
+    resource::ResourceFact,
+    time::Millis,
+};
 use tokio::time::Instant;
 
 /// How long progress may wait. It is too short for a person to notice.
@@ -101,6 +107,12 @@ impl FactQueue {
         self.due = Some(self.due.map_or(due, |known| known.min(due)));
     }
 
+    pub(crate) fn has_probe_result(&self, of: AttemptId, probe: ProbeKind) -> bool {
+        self.facts.iter().any(|(fact, _)| {
+            matches!(fact, Fact::Probed { attempt, kind, .. } if *attempt == of && *kind == probe)
+        })
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.facts.is_empty() && self.resource_facts.is_empty()
     }
@@ -133,7 +145,7 @@ pub fn with_age(mut fact: Fact, asked_at: Option<Instant>) -> Fact {
 #[cfg(test)]
 mod tests {
     use reconciler_core::{
-        id::{AttemptId, AttemptOrdinal, LogicalNodeId, SessionId, Uuid},
+        id::{AttemptOrdinal, LogicalNodeId, SessionId, Uuid},
         observed::SessionStage,
     };
 

@@ -81,7 +81,11 @@ impl Probes {
     /// Runs the probes and output fetches that are due.
     pub(crate) fn run_due(&mut self, cx: &mut Context, agents: &Agents) {
         for target in self.schedule.take_due(Instant::now()) {
-            self.run_probe(cx, agents, target);
+            if awaits_count(cx, &target) {
+                self.schedule.put_off(&target, EARLY_RETRY_MIN);
+            } else {
+                self.run_probe(cx, agents, target);
+            }
         }
         self.fetch_log_tails(cx);
     }
@@ -239,6 +243,17 @@ fn probe_options(
 /// True if a cluster routes the node's traffic.
 pub(super) fn is_pod(record: &NodeRecord) -> bool {
     record.stage.lease().is_some_and(|lease| lease.handle.get(INDIRECT_PORTS).is_some())
+}
+
+/// True while the last result of a Pod's readiness probe is not in its record. The next run would
+/// open the Pod to traffic, or keep it closed, by a stale number of passes.
+fn awaits_count(cx: &Context, target: &ProbeTarget) -> bool {
+    let record = cx.controller.cluster().record(&target.slot);
+    let record = record.and_then(|record| record.of_attempt(target.attempt));
+
+    target.kind == ProbeKind::Readiness
+        && record.is_some_and(is_pod)
+        && cx.facts.has_probe_result(target.attempt, target.kind)
 }
 
 /// A Pod is ready only once it gets traffic, so that must begin before its last pass is counted.

@@ -150,6 +150,14 @@ impl ProbeSchedule {
         taken
     }
 
+    /// Gives back a probe of [`Self::take_due`] that has not run. It is due again after `delay`.
+    pub(super) fn put_off(&mut self, target: &ProbeTarget, delay: Millis) {
+        let at = Instant::now() + length(delay);
+        let Some(entry) = self.entry(target) else { return };
+        (entry.running, entry.at) = (false, at);
+        self.due.insert((at, target.clone()));
+    }
+
     /// Records a result, and schedules the next run. Returns false if a failure must be ignored.
     pub(super) fn handle_answer(
         &mut self,

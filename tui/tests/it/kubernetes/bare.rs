@@ -62,12 +62,13 @@ fn a_service_selects_a_pod_that_waits_for_its_gate_while_its_probe_passes() {
 #[test]
 fn a_pod_gets_no_traffic_before_its_hook_ends_and_its_probe_has_passed_often_enough() {
     in_cluster(|cluster| {
-        // The probes count their runs. Without `/tmp/well`, every third readiness probe fails.
+        // The probes count their runs. Without `/tmp/well`, every third readiness probe times out,
+        // so the next one is due before the driver has counted that failure.
         let keys = r#"
 policy.hooks.post_start.command = ["sh", "-c", "until [ -e /dev/shm/go ]; do sleep 0.2; done"]
 policy.probes.liveness = { exec = ["sh", "-c", "echo >>/tmp/ticks"], interval = "1s" }
 [group.web.policy.probes.readiness]
-exec = ["sh", "-c", "echo >>/tmp/tries; [ -e /tmp/well ] || [ $(($(wc -l </tmp/tries) % 3)) != 0 ]"]
+exec = ["sh", "-c", "echo >>/tmp/tries; [ -e /tmp/well ] || [ $(($(wc -l </tmp/tries) % 3)) != 0 ] || sleep 60"]
 interval = "1s"
 successes = 3
 "#;
