@@ -6,13 +6,17 @@ use checkpoint::memory::MemoryStore;
 use driver_event_loop::EventLoop;
 use reconciler_core::{
     desired::ClusterShape,
+    effect::CommandKind,
     id::{RevisionDigest, Uuid},
 };
 
 use super::resources::Resource;
 use crate::{
     bugs::defects::Defect,
-    invariants::{deploys::oracle::Oracle, history::History},
+    invariants::{
+        deploys::oracle::Oracle,
+        history::{Call, History},
+    },
     scenario::script::Command,
     simulation::Simulation,
 };
@@ -89,8 +93,22 @@ fn forget_journal(history: &mut History) {
     history.calls = old.calls;
     history.causes = old.causes;
     history.causes.extend(&old.destroyed);
+    history.causes.extend(stopped(&history.calls));
     history.destroyed = old.destroyed;
     history.jumped = old.jumped;
+}
+
+/// The attempts whose workload a driver has stopped and not started again. A copy may have them running.
+fn stopped(calls: &[Call]) -> BTreeSet<Uuid> {
+    let mut stopped = BTreeSet::new();
+    for call in calls {
+        if call.kind == CommandKind::CancelBootstrap {
+            stopped.insert(call.attempt.uuid);
+        } else if call.kind == CommandKind::StartBootstrap && call.answered {
+            stopped.remove(&call.attempt.uuid);
+        }
+    }
+    stopped
 }
 
 /// The file as `up` applies it. On a server, it adopts the run's own nodes.
