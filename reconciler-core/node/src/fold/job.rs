@@ -39,7 +39,7 @@ pub enum JobChange {
     Inherit(u32),
     /// It stops because of another node, and starts again with the whole group.
     Halt,
-    /// It gives up its lease, because another node is held.
+    /// It gives up its lease, because another node is held or its values have left the `matrix`.
     Abandon,
     /// Its job is done, and its machine is destroyed.
     Release,
@@ -118,7 +118,12 @@ pub fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
         JobChange::Halt => halt(f),
         JobChange::Abandon => {
             (job.launch, job.admitted) = (None, None);
-            f.record.forget_failures();
+
+            // A trial keeps its failures, because it resumes the same run if its values return.
+            if f.record.spec.is_together() {
+                f.record.forget_failures();
+            }
+
             if f.record.may_own() {
                 let _begun = begin_delete(f, DeleteReason::Rerun);
             }
