@@ -154,9 +154,14 @@ fn with_later_variables(
                 step.variables.iter().for_each(|edit| edit.apply(&mut spec));
             } else if was_removed(live, name, later.number) {
                 // Only the other groups have recorded that change. A value of `env set` is the same in all.
+                let names = &releases.values.current.overriding;
                 for edit in later.groups.values().filter_map(|step| step.variables.as_ref()) {
-                    edit.replacing(&spec.boot, &releases.values.current.overriding)
-                        .apply(&mut spec);
+                    edit.replacing(&spec.boot, names).apply(&mut spec);
+
+                    // A group that was added again keeps the variables that it came back with.
+                    if let Some(present) = live.group(name) {
+                        edit.replacing(&present.spec.boot, names).apply(&mut spec);
+                    }
                 }
             }
         }
