@@ -75,11 +75,16 @@ impl Releases {
 
     /// The earlier step that `step` of a rollback returns to. Its variables may be older.
     fn source_of(&self, group: &GroupId, step: &Step, link: &Link<'_>) -> Option<&Step> {
-        let asked = link.sources.get(group).and_then(|number| self.step_at(group, *number));
-        if asked.is_some_and(|asked| asked.to == step.to) {
-            return asked;
-        }
-        self.step_to(group, step.to, u64::MAX).or(asked)
+        let found = self.step_to(group, step.to, u64::MAX);
+        let Some(number) = link.sources.get(group) else { return found };
+        let Some(asked) = self.step_at(group, *number) else { return found };
+
+        // The later changes of `env` stay, and may happen to add up to an older revision.
+        let mut later = self.split_after(*number).1.iter().filter_map(|it| it.groups.get(group));
+        let is_chance = later.any(|later| later.variables.is_some())
+            && found.is_some_and(|found| found.brought_by < asked.brought_by);
+
+        if asked.to == step.to || is_chance { Some(asked) } else { found.or(Some(asked)) }
     }
 
     /// The earlier release that runs in all groups after `rollback`, if there is one.
