@@ -142,6 +142,12 @@ fn of_active(
     work: &VolumeWork,
     is_late: bool,
 ) -> Step {
+    // A writer has appeared since the stop, as when its host returns before a copy is repeated.
+    let mut writers = nodes_in_the_way(observed, desired, work).into_iter();
+    if task.action.only_reads() && writers.any(|slot| !task.slots.contains(&slot)) {
+        return Step::Enter(TaskStage::Queued);
+    }
+
     let mut stopped = task.slots.iter().filter_map(|slot| observed.record(slot));
     let running = stopped.find(|node| is_active(node));
 
