@@ -384,9 +384,15 @@ fn doubt_of_rollback(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option
     let has_schedule = sim.setup().is_some_and(|setup| setup.schedule.is_some());
     let is_known = (entry.request.is_deploy() && !has_schedule)
         || matches!(entry.request, Request::SetVariable(_));
-    let brings_content = entry.changed().any(|(name, service)| {
-        entry.before.get(name).is_some_and(|old| old.content != service.content)
-    });
+    let differs_from = |earlier: &Services| {
+        entry.changed().any(|(name, service)| {
+            earlier.get(name).is_some_and(|old| old.content != service.content)
+        })
+    };
+
+    // One that only withdraws an unfinished release goes back to the same content.
+    let brings_content =
+        differs_from(&entry.before) && differs_from(last_at_rest(&sim.truth.oracle, entry));
     if !is_known || !brings_content || later.iter().any(|after| after.request == Request::Other) {
         return None;
     }
@@ -396,6 +402,12 @@ fn doubt_of_rollback(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option
     rollbacks
         .all(|after| is_kept(entry, &after.services) && !means_variables(after))
         .then_some("no rollback has undone it")
+}
+
+/// The groups as they were before the unfinished releases that `entry` has overtaken.
+fn last_at_rest<'a>(oracle: &'a Oracle, entry: &'a Entry) -> &'a Services {
+    let mut until = oracle.entries.iter().rev().skip_while(|other| !std::ptr::eq(*other, entry));
+    &until.find(|other| other.began_at_rest).unwrap_or(entry).before
 }
 
 fn doubt_of_failure(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option<&'static str> {
