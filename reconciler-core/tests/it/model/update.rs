@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use reconciler_core::{
     desired::{Amount, GroupKind, RunNodeGroupSpec, UpdateMode},
     limits,
-    observed::{DeleteReason, NodeRecord, StageName, SurgeAttempt},
+    observed::{DeleteReason, NodeRecord, NodeStage, StageName, SurgeAttempt},
     reconcile::Rule,
 };
 
@@ -208,8 +208,9 @@ impl GroupView<'_> {
         let Some(wanted) = wanted.filter(|_| serves(present)) else {
             return Some(act(Rule::Reap));
         };
-        let is_old_copy =
-            record.revision == present.revision && record.attempt.ordinal < present.attempt.ordinal;
+        let ended_well = matches!(record.stage, NodeStage::Destroyed { failure: None, .. });
+        let is_old_copy = (record.revision == present.revision || ended_well)
+            && record.attempt.ordinal < present.attempt.ordinal;
         let other = (record.revision != wanted.revision || is_old_copy).then(|| act(Rule::Reap));
         let waits = self
             .holds()

@@ -76,10 +76,11 @@ fn destroyed(
         return Some(wait(Rule::GroupHeld(hold.code), None));
     }
     // An earlier attempt, such as a copy from a host that has returned, is no failed candidate. Only
-    // the rules for moves know whether the node may surge.
-    let precedes_move =
-        present.revision == wanted.revision && record.attempt.ordinal < present.attempt.ordinal;
-    if record.revision != wanted.revision || precedes_move {
+    // the rules for moves and updates know whether the node may surge.
+    let has_failed = matches!(record.stage, NodeStage::Destroyed { failure: Some(_), .. });
+    let is_earlier = record.attempt.ordinal < present.attempt.ordinal
+        && (present.revision == wanted.revision || !has_failed);
+    if record.revision != wanted.revision || is_earlier {
         return Some(reap);
     }
     if let Some(freeze) = group.freeze {
