@@ -92,4 +92,17 @@ impl ClusterState {
             self.dirty_rollouts.insert(slot.group.clone());
         }
     }
+
+    /// Takes that back for a slot that turns out to run the new revision. An old copy of the journal
+    /// knows only an attempt that has been replaced since.
+    pub(super) fn withdraw_update_failure(
+        &mut self,
+        slot: &LogicalNodeId,
+        revision: RevisionDigest,
+    ) {
+        let rollout = self.rollouts.get_mut(&slot.group).filter(|it| it.target == revision);
+        if rollout.and_then(|it| it.failing.take_if(|failing| failing.slot == *slot)).is_some() {
+            self.dirty_rollouts.insert(slot.group.clone());
+        }
+    }
 }

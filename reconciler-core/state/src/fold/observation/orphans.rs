@@ -76,6 +76,9 @@ impl ClusterState {
         if let Some(known) = self.record(&owned.slot) {
             record.left_behind.clone_from(&known.left_behind);
         }
+        if matches!(owned.workload, WorkloadState::Running { .. }) {
+            self.withdraw_update_failure(&owned.slot, record.revision);
+        }
         self.put(record, now);
         let OwnedLease { slot, lease, endpoint, workload, .. } = owned;
         let _found = self.with_current(&slot, now, |f| common::found(f, lease, endpoint, workload));
