@@ -48,6 +48,11 @@ pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckRes
         sim.coverage.count();
         let name = &group.group;
         let runs = group.policy.kind == GroupKind::Job && group.count > 0 && name.as_str() != CRON;
+
+        // The old nodes may have completed before the new revision could replace them.
+        let nodes = sim.disk.records().filter(|node| node.slot.group == *name);
+        let done = nodes.filter(|node| node.revision == group.revision && node.is_completed());
+        let runs = runs && done.count() < group.count as usize;
         unless(runs, || format!("the rollback runs the job {name} again"))?;
 
         // Old code with a later variable is a new revision. `rollback-is-exact` covers that.

@@ -129,7 +129,8 @@ fn rollback_is_exact(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     })?;
 
     // An unfinished `env set` is undone together with the code.
-    if last.began_at_rest && !means_variables(last) && !has_reloaded_variable(oracle) {
+    let keeps = !means_variables(last) && !returns_to_older_variables(oracle, last);
+    if last.began_at_rest && keeps && !has_reloaded_variable(oracle) {
         keeps_variable(last, target)?;
     }
 
@@ -176,6 +177,12 @@ fn has_reloaded_variable(oracle: &Oracle) -> bool {
 fn means_variables(rollback: &Entry) -> bool {
     matches!(rollback.request, Request::Rollback { to: Some(_), .. })
         && has_same_code(&rollback.before, &rollback.services)
+}
+
+/// True if a rollback restores the older variables that a `--to` had given the nodes before the deploy.
+fn returns_to_older_variables(oracle: &Oracle, rollback: &Entry) -> bool {
+    let [.., asked, deploy, _] = oracle.entries.as_slice() else { return false };
+    means_variables(asked) && deploy.request.is_deploy() && rollback.services == asked.services
 }
 
 fn keeps_variable(rollback: &Entry, target: &Entry) -> CheckResult {
@@ -393,6 +400,7 @@ fn doubt_of_rollback(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option
     // One that only withdraws an unfinished release goes back to the same content.
     let brings_content =
         differs_from(&entry.before) && differs_from(last_at_rest(&sim.truth.oracle, entry));
+    let is_known = is_known && !has_reloaded_variable(&sim.truth.oracle);
     if !is_known || !brings_content || later.iter().any(|after| after.request == Request::Other) {
         return None;
     }

@@ -1,0 +1,18 @@
+{"story":1,"seed":1799514140263027,"bug":null,"groups":[{"name":"web","count":1,"provider":"strict","kind":"service","surge":0,"after":null},{"name":"worker","count":1,"provider":"strict","kind":"service","surge":1,"after":null}]}
+{"setup":{"host-nodes":null,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"database":null,"atomic":false,"strict":false,"crashing":99,"cluster":null,"bare-pods":false,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":null,"observation":null,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
+{"action":[30000,{"edit":["worker",1]}]}
+{"action":[30000,{"edit":["web",99]}]}
+{"action":[30000,{"command":"up"}]}
+{"action":[75000,{"command":"up"}]}
+{"action":[120000,{"command":{"restore":1}}]}
+{"action":[165000,{"edit":["web",4]}]}
+{"action":[165000,{"command":"up"}]}
+{"action":[210000,{"edit":["web",5]}]}
+{"action":[210000,{"command":"up"}]}
+{"action":[255000,{"command":{"restore":null}}]}
+{"action":[300000,{"command":{"set-variable":7}}]}
+{"action":[352157,{"command":{"restore":9}}]}
+{"action":[397157,{"command":"up"}]}
+{"action":[442157,{"command":{"restore":null}}]}
+{"expect":"release 10 by somebody: rolled back"}
+{"expect":"release 12 by somebody: rolled back"}
