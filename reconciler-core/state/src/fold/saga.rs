@@ -100,8 +100,11 @@ impl ClusterState {
         slot: &LogicalNodeId,
         revision: RevisionDigest,
     ) {
-        let rollout = self.rollouts.get_mut(&slot.group).filter(|it| it.target == revision);
-        if rollout.and_then(|it| it.failing.take_if(|failing| failing.slot == *slot)).is_some() {
+        let Some(rollout) = self.rollouts.get_mut(&slot.group) else { return };
+        let blames_slot = rollout.failing.as_ref().is_some_and(|failing| failing.slot == *slot);
+
+        if blames_slot && rollout.target == revision {
+            rollout.failing = None;
             self.dirty_rollouts.insert(slot.group.clone());
         }
     }

@@ -80,8 +80,9 @@ impl Releases {
         let Some(asked) = self.step_at(group, *number) else { return found };
 
         // The later changes of `env` stay, and may happen to add up to an older revision.
-        let mut later = self.split_after(*number).1.iter().filter_map(|it| it.groups.get(group));
-        let is_chance = later.any(|later| later.variables.is_some())
+        let (_, later) = self.split_after(*number);
+        let mut later_steps = later.iter().filter_map(|release| release.groups.get(group));
+        let is_chance = later_steps.any(|change| change.variables.is_some())
             && found.is_some_and(|found| found.brought_by < asked.brought_by);
 
         if asked.to == step.to || is_chance { Some(asked) } else { found.or(Some(asked)) }
