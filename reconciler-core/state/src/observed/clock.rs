@@ -1,8 +1,9 @@
 //! Advances time: marks the slots whose timers have expired, and detects a clock that went back.
 
 use crate::{
+    desired::ProbeKind,
     observed::{cluster::ClusterState, index::timer_queue::TimerQueue},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 use alloc::vec::Vec;
 use reconciler_node::record::{clamp_times::clamp_times, due::next_due, node::NodeRecord};
@@ -30,6 +31,18 @@ impl ClusterState {
         }
     }
 
+    /// Clamps the times of `record` to `now`.
+    ///
+    /// That would make a check from before the clock went back look fresh, so the watch over the nodes
+    /// then starts again just after `now`.
+    pub(super) fn clamp_record(&mut self, record: &mut NodeRecord, now: Timestamp) {
+        if record.attempts().any(|node| last_check(node) > Some(now)) {
+            self.watch_from(now.after(Millis::new(1)));
+        }
+
+        clamp_times(record, now);
+    }
+
     fn clock_went_back(&mut self, before: Timestamp, now: Timestamp) {
         self.clamp_rollout_times(now);
         self.watched_since = self.watched_since.min(now);
@@ -39,7 +52,7 @@ impl ClusterState {
         let records: Vec<_> = self.groups().flat_map(|(_, g)| g.records().cloned()).collect();
         for record in records {
             let mut clamped = NodeRecord::clone(&record);
-            clamp_times(&mut clamped, now);
+            self.clamp_record(&mut clamped, now);
             if clamped != *record {
                 self.put(clamped, now);
             } else if next_due(&record, now) != record.due {
@@ -66,6 +79,12 @@ impl ClusterState {
             }
         }
     }
+}
+
+/// When `node` was last probed or seen running.
+fn last_check(node: &NodeRecord) -> Option<Timestamp> {
+    let probed = node.probed_at(ProbeKind::Liveness).max(node.probed_at(ProbeKind::Readiness));
+    probed.max(node.seen_running_at())
 }
 
 /// Moves a record in `timers` from `old` to its next due time.

@@ -31,7 +31,6 @@ use alloc::{
     vec::Vec,
 };
 use reconciler_node::record::{
-    clamp_times::clamp_times,
     due::next_due,
     event::{About, Event, EventKind, Settlement},
     node::NodeRecord,
@@ -326,7 +325,7 @@ impl ClusterState {
         let mut state = Self { latest: now, ..Self::default() };
         let mut redigest = Redigest::default();
         for mut record in records {
-            clamp_times(&mut record, now);
+            state.clamp_record(&mut record, now);
             if redigest.upgrade(&mut record) {
                 state.migrated.insert(record.slot.clone());
             }

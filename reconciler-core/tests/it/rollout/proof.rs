@@ -12,7 +12,7 @@ use reconciler_core::{
     },
     reconcile::{Pass, Rule, Why, decide, standing},
     redact::Redacted,
-    time::Millis,
+    time::{Millis, Timestamp},
 };
 
 use super::budget::web;
@@ -44,8 +44,12 @@ const MODES: [Mode; 3] = [Mode::Surge, Mode::InPlace, Mode::Last];
 
 impl Update {
     fn new(mode: Mode, probes: &[ProbeKind]) -> Self {
+        Self::observed_for(Millis::new(END), mode, probes)
+    }
+
+    fn observed_for(observation: Millis, mode: Mode, probes: &[ProbeKind]) -> Self {
         let mut policy: Policy = probed(probes);
-        policy.update.observation = Millis::new(END);
+        policy.update.observation = observation;
         policy.update.max_surge = Amount::Nodes((mode == Mode::Surge).into());
         let count = if mode == Mode::InPlace { 2 } else { 1 };
         let before = web(1, count, "v1", &policy);
@@ -212,5 +216,27 @@ fn a_new_driver_observes_again_and_trusts_no_earlier_check() {
         assert!(!update.moves_on_if_running(takeover + END));
         update.probe(ProbeKind::Readiness, ProbeAnswer::Passed, takeover + END);
         assert!(update.moves_on_if_running(takeover + END));
+    }
+}
+
+#[test]
+fn a_clock_that_goes_back_makes_no_earlier_check_fresh() {
+    let earlier = Timestamp::from_millis(T0.as_millis() - END);
+    let next = earlier.after(Millis::new(1));
+
+    for mode in MODES {
+        let mut update = Update::observed_for(Millis::ZERO, mode, &[ProbeKind::Readiness]);
+        let records = update.state.nodes().map(|(_, record)| record.clone());
+        let updates = update.state.rollouts().map(|(name, open)| (name.clone(), open.clone()));
+        let mut restored =
+            ClusterState::restore(records, [], earlier).with_rollouts(updates, earlier);
+        let _resumed = restored.fold(Fact::Resumed, earlier);
+
+        update.state.mark_due(earlier);
+
+        let probe = (slot("web-0"), update.new_node().attempt, ProbeKind::Readiness);
+        for state in [&update.state, &restored] {
+            assert_eq!(decide(state, &update.shape, next).probes, std::slice::from_ref(&probe));
+        }
     }
 }

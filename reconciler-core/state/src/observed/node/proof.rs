@@ -22,9 +22,11 @@ pub enum MissingProof {
 #[doc(hidden)]
 impl ClusterState {
     /// Notes that the nodes are watched from `now` on, and that nobody is known to have watched them
-    /// before.
+    /// before. Only a clock that goes back moves that time back.
     pub const fn watch_from(&mut self, now: Timestamp) {
-        self.watched_since = now;
+        if now.as_millis() > self.watched_since.as_millis() {
+            self.watched_since = now;
+        }
     }
 
     /// Since when this driver has watched the nodes.
