@@ -161,16 +161,15 @@ fn has_reloaded_variable(oracle: &Oracle) -> bool {
             && pair[1].request == Request::Reload
             && !pair[1].began_at_rest
     });
-    if has_overtaken {
-        return true;
-    }
+    has_overtaken || oracle.entries.iter().any(reloads_variable)
+}
 
-    let mut reloads = oracle.entries.iter().filter(|entry| entry.request == Request::Reload);
-    reloads.any(|entry| {
-        entry.changed().any(|(name, new)| {
+/// True if `entry` is a reload that has changed the variable of a group.
+fn reloads_variable(entry: &Entry) -> bool {
+    entry.request == Request::Reload
+        && entry.changed().any(|(name, new)| {
             entry.before.get(name).is_some_and(|old| old.content.variable != new.content.variable)
         })
-    })
 }
 
 /// With no code to restore, `--to` can only mean the variables of that release.
@@ -400,7 +399,6 @@ fn doubt_of_rollback(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option
     // One that only withdraws an unfinished release goes back to the same content.
     let brings_content =
         differs_from(&entry.before) && differs_from(last_at_rest(&sim.truth.oracle, entry));
-    let is_known = is_known && !has_reloaded_variable(&sim.truth.oracle);
     if !is_known || !brings_content || later.iter().any(|after| after.request == Request::Other) {
         return None;
     }
@@ -424,12 +422,14 @@ fn doubt_of_failure(sim: &Simulation, entry: &Entry, later: &[Entry]) -> Option<
         .then_some("none of its nodes has failed")
 }
 
-/// True if `services` still have all that `entry` has brought: its variable, or else its code.
+/// True if `services` still have all that `entry` has brought: its variable, its code, or both.
 fn is_kept(entry: &Entry, services: &Services) -> bool {
     entry.changed().all(|(name, brought)| {
         services.get(name).is_some_and(|service| {
             if matches!(entry.request, Request::SetVariable(_)) {
                 service.content.variable == brought.content.variable
+            } else if reloads_variable(entry) {
+                service.content == brought.content
             } else {
                 service.content.code == brought.content.code
             }
