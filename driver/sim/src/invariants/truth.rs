@@ -372,6 +372,8 @@ fn note_forgotten(sim: &mut Simulation, written: &Written<'_>) {
 
 /// Records a commit.
 pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
+    super::deploys::proof::note_updates(sim, written.process);
+
     if sim.config.is_none() {
         return;
     }

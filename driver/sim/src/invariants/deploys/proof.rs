@@ -6,7 +6,7 @@ use checkpoint::model::record::{RecordWrite, ShapeSource};
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, ProbeKind, RunNodeGroupSpec, UpdateMode},
     effect::CommandKind,
-    id::{Generation, Uuid},
+    id::{Generation, GroupId, RevisionDigest, Uuid},
     observed::{DeleteReason, NodeRecord},
 };
 
@@ -61,6 +61,8 @@ pub(crate) struct Answers {
     pub(crate) saved_at: u64,
     /// The generation of the last `down`, and when the operator asked for it.
     down: Option<(Generation, u64)>,
+    /// The process that began each open update, by group and target.
+    updates: BTreeMap<(GroupId, RevisionDigest), usize>,
 }
 
 pub(crate) struct Listed {
@@ -83,6 +85,17 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     if is_down && is_new && row.source == ShapeSource::Cli {
         let answers = &mut sim.history.answers;
         answers.down = Some((row.shape.generation, answers.requested_at));
+    }
+}
+
+/// Records the updates that a commit of `process` has begun or ended.
+pub(crate) fn note_updates(sim: &mut Simulation, process: usize) {
+    let known = std::mem::take(&mut sim.history.answers.updates);
+
+    for (group, update) in sim.disk.rollouts() {
+        let key = (group.clone(), update.target);
+        let author = known.get(&key).copied().unwrap_or(process);
+        sim.history.answers.updates.insert(key, author);
     }
 }
 
@@ -164,7 +177,8 @@ fn check_earlier_successors(
     let update = update.map(|(_, update)| update).filter(|update| update.target == wanted.revision);
     let is_successor = |node: &NodeRecord| {
         if old.revision != wanted.revision {
-            return update.is_some_and(|update| node.ready_since() > Some(update.since));
+            return update.is_some_and(|update| node.ready_since() > Some(update.since))
+                && !only_looks_new(sim, process, node);
         }
         let location = shape.placement().locate(&node.spec.provider, node.spec.site());
         node.attempt.ordinal.get() > 1 && shape.placement().mark(&location).is_none()
@@ -178,6 +192,25 @@ fn check_earlier_successors(
             .map_err(|why| format!("{} is replaced, but {} {why}", old.slot, node.slot))?;
     }
     Ok(())
+}
+
+/// True if the clock has jumped, and `node` joined under an earlier driver than the one that began its
+/// update. The time in its stored record is then by the old clock.
+fn only_looks_new(sim: &Simulation, process: usize, node: &NodeRecord) -> bool {
+    let update = (node.slot.group.clone(), node.revision);
+    let began_at = sim.processes[process].began_at;
+
+    sim.history.jumped
+        && sim.history.answers.updates.get(&update) == Some(&process)
+        && joined_at(sim, node).is_some_and(|at| at < began_at)
+}
+
+fn joined_at(sim: &Simulation, node: &NodeRecord) -> Option<u64> {
+    let joined = sim.history.calls.iter().rfind(|call| {
+        call.attempt.uuid == node.attempt.uuid
+            && call.kind == CommandKind::BootstrapConvergenceObserved
+    });
+    joined.map(|call| call.at)
 }
 
 /// Fails unless the world has shown `node` healthy to `process` after its observation.
@@ -195,10 +228,7 @@ fn check_proof(sim: &Simulation, process: usize, node: &NodeRecord) -> CheckResu
     let checked_at = passes.min().unwrap_or_else(|| answers.running.get(&(process, attempt)));
     let checked_at = *checked_at.ok_or("has passed no check of this driver")?;
 
-    let joined = sim.history.calls.iter().rfind(|call| {
-        call.attempt.uuid == attempt && call.kind == CommandKind::BootstrapConvergenceObserved
-    });
-    let start = joined.map_or(0, |call| call.at).max(sim.processes[process].began_at);
+    let start = joined_at(sim, node).unwrap_or(0).max(sim.processes[process].began_at);
     let seconds = sim.setup().and_then(|setup| setup.observation).unwrap_or(0);
     let end = start + seconds * 1_000;
 
