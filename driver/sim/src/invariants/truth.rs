@@ -137,6 +137,8 @@ pub(crate) struct Truth {
     pub(crate) host_restarts: BTreeMap<Uuid, u32>,
     /// The hosts that an operator has closed, and whether each is drained.
     pub(crate) closed: BTreeMap<String, bool>,
+    /// The entry of `closed` that the last `uncordon` has removed.
+    reopened: Option<(String, bool)>,
     /// The hosts that an operator has ever asked to drain.
     pub(crate) ever_drained: BTreeSet<String>,
     /// When each driver last saw each image pass, in simulated time and on the wall clock.
@@ -335,9 +337,16 @@ pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
         let stuck = sim.disk.records().filter(|record| record.is_stuck());
         sim.truth.stuck_at_up = stuck.map(|record| record.attempt.uuid).collect();
     } else if let Command::Uncordon(host) = command {
-        sim.truth.closed.remove(host);
+        sim.truth.reopened = sim.truth.closed.remove_entry(host);
     } else if let Command::Cordon(host) = command {
         sim.truth.closed.entry(host.clone()).and_modify(|is_drained| *is_drained = false);
+    }
+}
+
+/// Records that the command in progress was refused, and has changed nothing.
+pub(crate) fn refused(sim: &mut Simulation) {
+    if let Some(Command::Uncordon(_)) = sim.requests.front() {
+        sim.truth.closed.extend(sim.truth.reopened.take());
     }
 }
 

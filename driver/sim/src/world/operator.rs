@@ -166,6 +166,8 @@ impl Operator {
                 let generation = sim.disk.shape().map(|row| row.shape.generation);
                 sim.truth.unstored = generation.zip(sim.requests.front().cloned());
             });
+        } else {
+            self.shared.with(truth::refused);
         }
         self.shared.with(|sim| registry::check(sim, &Event::Refused(refusal)));
         self.tries += 1;
