@@ -6,6 +6,7 @@ use reconciler_core::{
     gateways,
     hold::HoldCode,
     id::ProviderName,
+    observed::NodeRecord,
 };
 
 use super::{
@@ -156,8 +157,12 @@ fn assets_stay(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         sim.coverage.count();
         let mut pages =
             sim.disk.records().filter(|node| node.slot.group == *site && node.is_ready());
-        let is_needed =
-            pages.any(|node| node.attempts().all(|attempt| attempt.revision != update.target));
+        let is_needed = pages.any(|node| {
+            let is_old = node.revision != update.target;
+            let awaits_promotion = !node.is_stopping() && node.attempts().all(NodeRecord::is_ready);
+            let has_successor = node.attempts().any(|one| one.revision == update.target);
+            is_old && (awaits_promotion || !has_successor)
+        });
         unless(is_needed, || format!("{} is removed while old pages are served", old.slot))
     })
 }

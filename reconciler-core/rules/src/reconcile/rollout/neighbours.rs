@@ -1,7 +1,7 @@
 //! Lets groups that share a domain switch together, because the pages of one name the assets of another.
 //!
 //! For example, `web` takes a minute to start, and `files` serves its style sheets at `/static`. The last
-//! old node of `files` then stays until `web` can give up its own.
+//! old node of `files` then stays until `web` has given up its own.
 
 use alloc::vec::Vec;
 
@@ -136,8 +136,15 @@ pub(crate) fn keeps_old_nodes(
     let name = &wanted.group;
     let mut neighbours =
         routes(desired, name).flat_map(|route| updating(observed, desired, name, route));
-    let is_awaited = neighbours.any(|(other, _)| !can_switch(observed, desired, other, now))
+
+    // Old pages are served until their successors are proven, which may take long after those are ready.
+    let has_old_pages = |other: &RunNodeGroupSpec| {
+        has_assets_of(desired, name, &other.group) && has_old_node(observed, other)
+    };
+    let is_awaited = neighbours
+        .any(|(other, _)| has_old_pages(other) || !can_switch(observed, desired, other, now))
         && has_time(observed, wanted, now);
+
     (is_awaited || frozen_pages(observed, desired, name).is_some())
         && has_old_node(observed, wanted)
         && has_successors(observed, wanted, Timestamp::MAX)

@@ -38,8 +38,9 @@ def get(path):
     return response.status, response.read().decode()
 while not select.select([sys.stdin], [], [], 0.02)[0]:
     status, sheet = get("/cart")
-    if get(sheet)[0] != 200 or get(sheet)[0] != 200:
-        print(status, sheet)
+    answers = [get(sheet)[0], get(sheet)[0]]
+    if answers != [200, 200]:
+        print(status, sheet, answers)
 "#;
 
 fn shop(release: u32, broken: &str, update: &str) -> String {
@@ -129,6 +130,28 @@ fn another_group_keeps_the_style_sheets_through_after_a_canary_and_no_surge() {
         "/static/4.css"
     );
     world.expect(0, &["update", "web", "--resume", "--yes"]);
+    let visited = visitor.wait_with_output().unwrap();
+    assert!(visited.status.success() && visited.stdout.is_empty(), "{visited:?}");
+}
+
+#[test]
+fn style_sheets_stay_while_new_pages_are_slow_to_pass_their_probe() {
+    let Some(rig) = Rig::start(0) else { return };
+    let file = |release| {
+        let slow =
+            "policy.probes.liveness = { exec = ['sleep', '8'], timeout = '30s', interval = '30s' }";
+        let pages = shop(release, "", "").replace("count = 2", slow);
+        let files = shop(release, "", "").replace("web", "files").replace("count = 2", "");
+        pages + &files + "path = '/static'"
+    };
+    let world = world(&rig, &file(1));
+    fs::write(world.dir().join("shop.py"), SHOP.replace("/%s", "/static/%s")).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let visitor = visitor(&rig);
+
+    write(&world, &file(2));
+    world.expect(0, &["up", "--yes"]);
+
     let visited = visitor.wait_with_output().unwrap();
     assert!(visited.status.success() && visited.stdout.is_empty(), "{visited:?}");
 }
