@@ -195,5 +195,6 @@ fn under_selinux_the_binary_of_a_system_unit_is_not_in_a_home() {
     ada.expect(0, "levelhead up --yes");
     let shown = ada.expect(0, "unshare --mount sh -e install.sh").out;
     ada.expect(0, "levelhead down --yes");
-    assert_has(&shown, &["/usr/local/libexec/levelhead-shop-", "levelhead 0.1"]);
+    let version = concat!("levelhead ", env!("CARGO_PKG_VERSION"));
+    assert_has(&shown, &["/usr/local/libexec/levelhead-shop-", version]);
 }
