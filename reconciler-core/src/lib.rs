@@ -109,10 +109,10 @@ pub use reconciler_state::certificate;
 pub use reconciler_state::run_record;
 #[doc(inline)]
 pub use reconciler_state::saga;
-#[doc(hidden)]
-pub use reconciler_value::util::tree;
 #[doc(inline)]
 pub use reconciler_value::{canonical, limits, time};
+#[doc(hidden)]
+pub use reconciler_value::{hazard, util::tree};
 
 // These modules list their items, because the internal crates share further ones with each other.
 

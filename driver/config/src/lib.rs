@@ -21,6 +21,7 @@ mod defaults;
 pub mod delivered;
 mod development;
 pub mod driver_host;
+mod findings;
 #[doc(hidden)]
 pub mod fingerprints;
 pub mod inputs;

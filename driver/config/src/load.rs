@@ -103,6 +103,9 @@ pub struct Resolved {
     pub store: StoreConfig,
     /// The problems that leave the file valid, such as a literal credential.
     pub warnings: Vec<ProblemView>,
+    /// The problems that leave the file valid, but refuse a deploy that they would harm.
+    #[doc(hidden)]
+    pub hazards: Vec<ProblemView>,
     /// The mounts that expose a server's keys. The file must not be deployed, but stays valid so
     /// that its run can be inspected, backed up and taken down.
     #[doc(hidden)]
@@ -199,6 +202,14 @@ pub(super) fn validate<'d>(
             let exposures = (!refused.is_empty())
                 .then(|| Box::new(Problems::new(files.clone(), refused, Vec::new())));
 
+            let places = Problems::new(files.clone(), Report::default(), Vec::new());
+            let hazards = crate::findings::attach(
+                &mut loaded.shape,
+                &places,
+                inputs.is_development,
+                &mut out,
+            );
+
             let owner = document.owner.clone();
             let mut wiring = document.wiring();
             if let Some(owner) = owner.as_ref().filter(|owner| !owner.run.overriding.is_empty()) {
@@ -223,6 +234,7 @@ pub(super) fn validate<'d>(
                     on_edit,
                     store,
                     exposures,
+                    hazards,
                     warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
                 },
                 tree,

@@ -80,6 +80,7 @@ impl Startup {
             on_edit: OnEdit::Merge,
             store,
             warnings: Vec::new(),
+            hazards: Vec::new(),
             exposures: None,
         }
     }

@@ -11,6 +11,7 @@
 
 pub mod capacity;
 pub mod desired;
+mod hazards;
 mod holds;
 pub mod hosts;
 mod job_notes;

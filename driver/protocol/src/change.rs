@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use reconciler_core::{
     desired::ClusterShape,
+    hazard::Hazard,
     id::{GroupId, OperationId, ProviderName},
     orphan::OrphanAction,
     plan::DeleteVolumes,
@@ -130,6 +131,11 @@ impl Edit {
         } else {
             None
         }
+    }
+
+    /// True if the user has overridden the check for `hazard`.
+    pub fn allows(&self, hazard: Hazard) -> bool {
+        self.release_note().is_some_and(|note| note.allowed.contains(hazard))
     }
 
     /// True if it only removes or stops nodes, and at most whole groups of them lose their leases.

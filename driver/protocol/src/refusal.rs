@@ -2,11 +2,12 @@
 
 use checkpoint::etcd::Member;
 use reconciler_core::{
+    hazard::Hazard,
     id::{GroupId, OperationId, ProviderName},
     redact::excerpt,
     time::Timestamp,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::{RefusalKind, legacy, released};
 
@@ -59,8 +60,6 @@ pub enum RefusalCode {
     SupplyCheck,
     /// A secret that the plan needs cannot be read.
     SecretUnavailable,
-    /// The deploy would leave a database outside a volume behind. `advice` says how to keep it.
-    DatabaseLeftBehind { advice: Vec<String> },
     /// The nodes do not fit on the hosts or the provider.
     NoCapacity,
     /// A fixed port is taken.
@@ -80,8 +79,11 @@ pub enum RefusalCode {
     /// The driver has no such route, perhaps because it is older than the client.
     NoRoute,
     /// Only the kind is known. A code that is newer than this version is read as this one.
-    #[serde(other)]
     Other,
+    /// The change would do harm, and `--allow` with this code overrides the check. `advice` has the
+    /// lines that repair the file.
+    #[serde(untagged)]
+    Hazard { code: Hazard, advice: Vec<String> },
 }
 
 /// Creates a refusal with the code [`RefusalCode::Other`] and no hint. A long message is truncated.
@@ -91,6 +93,23 @@ pub fn refuse(kind: RefusalKind, message: impl Into<String>) -> Refusal {
 }
 
 impl Refusal {
+    /// Refuses a change that would do harm. `next_step` says what to do with the lines of `advice`.
+    pub fn hazard(
+        hazard: Hazard,
+        message: impl Into<String>,
+        advice: Vec<String>,
+        next_step: &str,
+    ) -> Self {
+        refuse(RefusalKind::Forbidden, message)
+            .with_hint(format!("{next_step}; to go on as it is, add `--allow {hazard}`"))
+            .with_code(RefusalCode::Hazard { code: hazard, advice })
+    }
+
+    /// The lines to show between the message and the hint.
+    pub fn details(&self) -> &[String] {
+        if let RefusalCode::Hazard { advice, .. } = &self.code { advice } else { &self.moved }
+    }
+
     #[must_use]
     pub fn with_code(self, code: RefusalCode) -> Self {
         Self { code, ..self }
@@ -139,14 +158,24 @@ struct Received {
     leader: Option<Box<Member>>,
     #[serde(flatten)]
     code: Option<RefusalCode>,
+    #[serde(flatten)]
+    name: Option<CodeName>,
+}
+
+/// Matches any code, also one that is newer than this version.
+#[derive(Deserialize)]
+struct CodeName {
+    #[serde(rename = "code")]
+    _code: IgnoredAny,
 }
 
 impl From<Received> for Refusal {
-    fn from(Received { refusal, leader, code }: Received) -> Self {
+    fn from(Received { refusal, leader, code, name }: Received) -> Self {
         let code = match code {
             // The field above has taken the leader.
             Some(RefusalCode::NotLeader { .. }) => RefusalCode::NotLeader { leader },
             Some(code) => code,
+            None if name.is_some() => RefusalCode::Other,
             None => legacy::refusal::code(&refusal, leader),
         };
         Self::from(refusal).with_code(code)

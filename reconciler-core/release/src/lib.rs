@@ -12,6 +12,7 @@
 extern crate alloc;
 
 mod atomic;
+mod findings;
 mod migrated;
 mod outcome;
 mod pending;
@@ -30,6 +31,7 @@ mod written;
 
 pub use self::{
     atomic::{failed_release, going_back_together, jobs_released_with},
+    findings::{gets_new_nodes, harmful_findings},
     migrated::{
         jobs_done_on, migrated_release, undone_by, undone_migrations, with_migrations_repeated,
     },
@@ -61,4 +63,4 @@ pub use reconciler_rules::reconcile::deploy_jobs::{
 use reconciler_rules::reconcile::{self, deploy_jobs};
 use reconciler_spec::desired;
 use reconciler_state::{fold, observed, run_record, saga};
-use reconciler_value::{hold, id, redact, time, util};
+use reconciler_value::{hazard, hold, id, redact, time, util};

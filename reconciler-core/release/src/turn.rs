@@ -3,6 +3,7 @@
 use super::{Kind, Release, deploy_jobs, runs_at_deploy};
 use crate::{
     desired::ClusterShape,
+    hazard::Hazard,
     id::GroupId,
     observed::{ClusterState, NodeRecord},
 };
@@ -58,7 +59,9 @@ pub fn newer_release<'a>(live: &'a ClusterShape, file: &ClusterShape) -> Option<
         live.origin().releases.list.iter().filter(|release| release.is_plain_deploy());
     let last = deploys.rfind(|release| release.commit.is_some() && !is_undone(live, release))?;
     let commit = last.commit.as_ref()?.as_str();
-    if note.is_forced || note.ancestors.iter().any(|known| commit.starts_with(known.as_str())) {
+    if note.allowed.contains(Hazard::NewerRelease)
+        || note.ancestors.iter().any(|known| commit.starts_with(known.as_str()))
+    {
         return None;
     }
     let order = note.committed_at?.cmp(&last.committed_at?);

@@ -5,6 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 use super::rotation::with_variables;
 use crate::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec, ShapeError, VolumeMount},
+    hazard::Hazard,
     observed::{ClusterState, NodeRecord, ProviderState},
 };
 
@@ -12,7 +13,7 @@ use crate::{
 pub fn keeps_databases(file: &ClusterShape) -> bool {
     let origin = file.origin();
     file.run_settings().keep_databases
-        && !origin.options.release.is_forced
+        && !origin.options.release.allowed.contains(Hazard::DatabaseLeftBehind)
         && origin.started_by_dev.is_none()
 }
 

@@ -12,4 +12,4 @@ mod compat;
 pub mod desired;
 pub mod supply;
 
-use reconciler_value::{canonical, id, limits, money, redact, time, util};
+use reconciler_value::{canonical, hazard, id, limits, money, redact, time, util};

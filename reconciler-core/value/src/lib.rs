@@ -9,6 +9,7 @@ extern crate alloc;
 extern crate std;
 
 pub mod canonical;
+pub mod hazard;
 pub mod hold;
 pub mod id;
 pub mod limits;

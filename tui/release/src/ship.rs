@@ -53,7 +53,7 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
         crate::clusters::warn(context, machines.clusters());
     }
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
-    note.is_forced = shape.origin().options.release.is_forced;
+    note.allowed = shape.origin().options.release.allowed;
     let mut mode = Mode::Compare;
     if let Intent::Deploy { message } = intent {
         note.message = message.map(str::to_owned);

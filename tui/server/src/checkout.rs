@@ -106,6 +106,7 @@ const fn flags_of(flags: driver_server::ResetFlags) -> ResetFlags {
         keep_finished,
         renew_certificates,
         force,
+        allow,
     } = flags;
     ResetFlags {
         is_development: false,
@@ -115,6 +116,7 @@ const fn flags_of(flags: driver_server::ResetFlags) -> ResetFlags {
         keep_finished,
         renew_certificates,
         force,
+        allow: tui_session::args::inputs::AllowFlag(allow),
     }
 }
 

@@ -14,6 +14,7 @@ use driver_config::{
 use driver_sections::ProviderRegistry;
 use reconciler_core::{
     desired::ClusterShape,
+    hazard::Hazard,
     id::{GroupId, RunName, Uuid},
     limits,
 };
@@ -152,7 +153,7 @@ impl ConfigFile {
         {
             return Err(ConfigError::Invalid(exposures).into());
         }
-        if matches!(self.purpose, Purpose::Apply(flags) if !flags.force)
+        if matches!(self.purpose, Purpose::Apply(flags) if !flags.allowed().contains(Hazard::BorrowedSecrets))
             && resolved.loaded.shape.run_settings().strict
             && let Some((path, names)) = resolved.driver.borrowed_secrets.first_key_value()
         {
@@ -299,7 +300,7 @@ impl ConfigFile {
             origin.options.resumes = flags.resume;
             origin.options.keeps_finished = flags.keep_finished;
             origin.options.renews_certificates = flags.renew_certificates;
-            origin.options.release.is_forced = flags.force;
+            origin.options.release.allowed = flags.allowed();
         }
         Some(shape.with_origin(origin))
     }
@@ -310,6 +311,7 @@ impl ConfigFile {
             Purpose::Apply(flags) => flags,
             Purpose::Manage => ResetFlags::default(),
         };
+        let allowed = flags.allow.0.hazards().map(|hazard| format!(" --allow {hazard}"));
         let flags = [
             (flags.reset, " --reset"),
             (flags.reset_inputs, " --reset-inputs"),
@@ -318,7 +320,8 @@ impl ConfigFile {
             (flags.renew_certificates, " --renew-certificates"),
             (flags.force, " --force"),
         ];
-        let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
+        let flags =
+            flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag.to_owned());
         // A credential is recorded as a marker, which differs from its value in the environment.
         let is_plain = |(name, value): &(&String, &String)| {
             let is_here = std::env::var(name).is_ok_and(|given| given == **value);
@@ -326,7 +329,7 @@ impl ConfigFile {
                 || (remote_command::current().is_some() && *value != reconciler_core::redact::MARK)
         };
         let variables = self.resolved.iter().flat_map(|resolved| &resolved.variables);
-        hints.applying(variables.filter(is_plain), flags.collect())
+        hints.applying(variables.filter(is_plain), flags.chain(allowed).collect())
     }
 
     /// The hints for a verb that has failed. `reset` is given if it plans or applies the file.

@@ -32,8 +32,9 @@ pub(super) const fn title(refusal: &Refusal) -> &'static str {
 pub(super) fn refused(model: &Model, title: &str, refusal: &Refusal, width: usize) -> Content {
     let theme = Theme::of(model);
     let mut body = wrapped(theme, Role::Bad, &refusal.message, width);
-    for moved in &refusal.moved {
-        body.extend(wrapped(theme, Role::Plain, &format!("- {moved}"), width));
+    let bullet = if refusal.moved.is_empty() { "" } else { "- " };
+    for line in refusal.details() {
+        body.extend(wrapped(theme, Role::Plain, &format!("{bullet}{line}"), width));
     }
     body.push(Line::of(Role::Strong, "Nothing was applied."));
     if let Some(hint) = &refusal.hint {

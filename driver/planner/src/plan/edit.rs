@@ -10,6 +10,7 @@ use driver_protocol::{Change, Edit, Refusal, RefusalCode, RefusalKind, refusal::
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, RunNodeGroupSpec, ShapeError},
     gateways,
+    hazard::Hazard,
     id::{GroupId, LogicalNodeId, ResourceName, RevisionDigest},
     job,
     redact::excerpt,
@@ -123,12 +124,14 @@ impl StateRef<'_> {
     ) -> Result<BTreeSet<ResourceName>, Refusal> {
         let clusters = self.providers.fit().clusters();
         let is_cluster = &|name: &_| clusters.contains(name);
-        if matches!(edit, Edit::File { shape, .. } if !shape.origin().options.release.is_forced)
+        if matches!(edit, Edit::File { .. })
+            && !edit.allows(Hazard::IngressNotReady)
             && let Some((name, why)) =
                 gateways::closed_too_early(self.cluster, self.shape, target, is_cluster)
         {
             let text = format!("closing the gateway would take `{name}` down: {why}");
-            return Err(refuse(RefusalKind::Forbidden, text).with_hint("correct that first, or use `levelhead up --force` if visitors reach the cluster anyway"));
+            let next_step = "correct that first, unless visitors reach the cluster anyway";
+            return Err(Refusal::hazard(Hazard::IngressNotReady, text, Vec::new(), next_step));
         }
         Ok(gateways::kept(self.shape, target, is_cluster))
     }

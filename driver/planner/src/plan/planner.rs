@@ -54,7 +54,7 @@ use super::{
 };
 use crate::{
     capacity::{self, Declared},
-    hosts,
+    hazards, hosts,
     job_notes::resume_notes,
     listings::not_listed,
     moves::{migrate, orphans::Claims},
@@ -538,6 +538,7 @@ impl Planner {
         state.refuse_during_rollback(edit, &target)?;
         state.refuse_while_expired(change, now)?;
         state.refuse_older_commit(edit)?;
+        hazards::check(edit, [state.shape, &target])?;
         let options =
             if let Edit::File { shape, .. } = edit { Some(&shape.origin().options) } else { None };
         let is_deploy =

@@ -3,6 +3,7 @@
 use driver_protocol::{
     Member, Refusal, RefusalCode, RefusalKind, health::not_leader, refusal::refuse, released,
 };
+use reconciler_core::hazard::Hazard;
 use serde_json::{Value, json};
 
 fn without_code(kind: &str, message: &str) -> Value {
@@ -61,5 +62,17 @@ fn the_message_is_not_read_if_there_is_a_code() {
         let mut body = without_code("unavailable", "the driver has stopped");
         body["code"] = json!(code);
         assert_eq!(code_of(body), RefusalCode::Other, "{code}");
+    }
+}
+
+#[test]
+fn a_hazard_is_its_own_code_and_names_its_override() {
+    for hazard in Hazard::ALL {
+        let advice = vec!["[volume.data]".to_owned()];
+        let refusal = Refusal::hazard(hazard, "it would do harm", advice.clone(), "add the lines");
+        let body = json!(refusal);
+        assert_eq!((&body["code"], &body["advice"]), (&json!(hazard.code()), &json!(advice)));
+        assert!(body["hint"].as_str().unwrap().ends_with(&format!("`--allow {hazard}`")));
+        assert_eq!(serde_json::from_value::<Refusal>(body).unwrap(), refusal);
     }
 }

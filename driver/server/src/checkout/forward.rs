@@ -274,6 +274,7 @@ impl Checkout {
     fn open(&self, server: &Server, purpose: Purpose) -> Outcome<Context> {
         if let (Purpose::Apply(flags), Some(by_hand)) = (purpose, &server.greeting.variables.lost)
             && !flags.force
+            && !flags.allow.contains(reconciler_core::hazard::Hazard::LostVariables)
         {
             let is_recovering = server.greeting.lost_secrets.is_some();
             return Err(VariablesError::Lost { by_hand: by_hand.clone(), is_recovering }.into());

@@ -2,6 +2,8 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
+use reconciler_core::hazard::Allowed;
+
 pub struct CommandLine {
     /// All its words, from the program's name on.
     pub words: Vec<OsString>,
@@ -78,4 +80,5 @@ pub struct ResetFlags {
     pub keep_finished: bool,
     pub renew_certificates: bool,
     pub force: bool,
+    pub allow: Allowed,
 }

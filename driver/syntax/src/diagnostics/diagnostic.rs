@@ -5,6 +5,8 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use reconciler_core::{
+    hazard::Hazard,
+    id::GroupId,
     redact::{Redacted, excerpt},
     tree::CollectTree as _,
 };
@@ -95,11 +97,21 @@ pub struct Rules {
     pub lenient_placeholders: bool,
 }
 
+/// A problem that leaves the file valid, but refuses its deploy.
+#[derive(Clone, Debug)]
+pub struct Harm {
+    pub hazard: Hazard,
+    /// The group that would suffer it. `None` stands for the whole run.
+    pub group: Option<GroupId>,
+    pub diagnostic: Diagnostic,
+}
+
 /// All problems found in one file.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     list: Vec<Diagnostic>,
     warnings: Vec<Diagnostic>,
+    harms: Vec<Harm>,
     pub rules: Rules,
 }
 
@@ -111,6 +123,20 @@ impl Report {
     /// Adds a problem that leaves the file valid.
     pub fn warn(&mut self, diagnostic: Diagnostic) {
         self.warnings.push(diagnostic);
+    }
+
+    /// Adds a problem that refuses every deploy which changes the run.
+    pub fn refuse(&mut self, hazard: Hazard, diagnostic: Diagnostic) {
+        self.harms.push(Harm { hazard, group: None, diagnostic });
+    }
+
+    /// Adds a problem that refuses the deploys which create or replace nodes of `group`.
+    pub fn refuse_group(&mut self, group: &GroupId, hazard: Hazard, diagnostic: Diagnostic) {
+        self.harms.push(Harm { hazard, group: Some(group.clone()), diagnostic });
+    }
+
+    pub fn take_harms(&mut self) -> Vec<Harm> {
+        std::mem::take(&mut self.harms)
     }
 
     /// Reports a literal credential, as an error or a warning.
@@ -128,6 +154,7 @@ impl Report {
     pub fn absorb(&mut self, other: Self, edit: impl Fn(Diagnostic) -> Option<Diagnostic>) {
         self.list.extend(other.list.into_iter().filter_map(edit));
         self.warnings.extend(other.warnings);
+        self.harms.extend(other.harms);
     }
 
     /// A report whose errors are the warnings of this one.

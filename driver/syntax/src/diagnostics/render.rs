@@ -176,7 +176,8 @@ impl Problems {
         PlaceView { line, column: before.chars().count() + 1 }
     }
 
-    fn view(&self, diagnostic: &Diagnostic) -> ProblemView {
+    #[doc(hidden)]
+    pub fn view(&self, diagnostic: &Diagnostic) -> ProblemView {
         let start = self.position(diagnostic.span.start);
         ProblemView {
             file: one_line(&self.files.at(diagnostic.span.start).0.to_string_lossy()),

@@ -9,7 +9,7 @@ use std::{
 
 use clap::ArgMatches;
 use tui_server::{CommandLine, Deploy, Direction, Kind, ResetFlags};
-use tui_session::args::global::OutputFormat;
+use tui_session::args::{global::OutputFormat, inputs::AllowFlag};
 
 use super::help;
 
@@ -112,6 +112,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
             keep_finished: is_set(args, "keep_finished"),
             renew_certificates: is_set(args, "renew_certificates"),
             force: is_set(args, "force"),
+            allow: AllowFlag::of(args).0,
         };
         Kind::Deploy { how, reset, message: value::<String>(args, "message").cloned() }
     };

@@ -37,6 +37,7 @@ const FAMILIES: [Family; 8] = [
             "keep-finished",
             "renew-certificates",
             "force",
+            "allow",
         ],
     },
     Family {

@@ -104,6 +104,7 @@ pub(super) async fn ship(context: &Arc<Context>) -> Result<Finished, Failure> {
     .await;
     if let Err(failure) = &shipped {
         print::note(format!("error: {}", failure.message));
+        failure.details.iter().for_each(print::note);
         failure.hint.iter().map(|hint| context.hints.text(hint)).for_each(print::note);
         wait_for_enter().await;
     }

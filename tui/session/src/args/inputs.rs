@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use driver_config::Inputs;
+use reconciler_core::hazard::{Allowed, Hazard};
 
 /// The inputs of the cluster file. Every verb accepts them.
 #[derive(Clone, Debug, Args)]
@@ -52,4 +53,56 @@ pub struct ResetFlags {
     /// Deploy despite an older commit, a database outside a volume, secrets of another run, lost variables, or an Ingress that does not work.
     #[arg(long)]
     pub force: bool,
+    #[command(flatten)]
+    pub allow: AllowFlag,
+}
+
+impl ResetFlags {
+    /// The checks that `--allow` and `--force` override.
+    pub fn allowed(self) -> Allowed {
+        let forced: &[Hazard] = if self.force { &Hazard::FORCED } else { &[] };
+        self.allow.0.hazards().chain(forced.iter().copied()).collect()
+    }
+}
+
+/// The values of `--allow`. It is parsed by hand into a set, so that the flags can be copied.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AllowFlag(pub Allowed);
+
+impl AllowFlag {
+    const ID: &str = "allow";
+
+    /// The empty set if the verb has no such flag.
+    pub fn of(matches: &ArgMatches) -> Self {
+        let given = matches.try_get_many::<Hazard>(Self::ID).into_iter().flatten().flatten();
+        Self(given.copied().collect())
+    }
+}
+
+impl FromArgMatches for AllowFlag {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Self::of(matches))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::of(matches);
+        Ok(())
+    }
+}
+
+impl Args for AllowFlag {
+    fn augment_args(command: Command) -> Command {
+        let flag = Arg::new(Self::ID)
+            .long(Self::ID)
+            .value_name("CODE")
+            .action(ArgAction::Append)
+            .value_delimiter(',')
+            .value_parser(str::parse::<Hazard>)
+            .help("Go on despite the refusal with this code. Repeatable");
+        command.arg(flag)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
 }

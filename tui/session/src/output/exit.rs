@@ -147,6 +147,7 @@ impl From<Refusal> for Failure {
             RefusalKind::Journal => Exit::Journal,
             RefusalKind::Unavailable | RefusalKind::Busy => Exit::Unavailable,
         };
+        let details = refusal.details().to_vec();
         let message = match refusal.kind {
             RefusalKind::Unavailable | RefusalKind::Busy => refusal.message,
             // The last line may quote a program.
@@ -160,10 +161,6 @@ impl From<Refusal> for Failure {
         };
         let room = (exit == Exit::Journal).then(|| DISK_HINT.to_owned());
         let hint = refusal.hint.or(room);
-        let mut details = refusal.moved;
-        if let RefusalCode::DatabaseLeftBehind { advice } = &refusal.code {
-            details.clone_from(advice);
-        }
         let code = (refusal.code != RefusalCode::Other).then(|| Box::new(refusal.code));
         Self { details, hint, refusal: code, ..Self::new(exit, message) }
     }

@@ -5,11 +5,12 @@ use std::{
     path::Path,
 };
 
-use driver_protocol::{Plan, Refusal, RefusalCode, RefusalKind, refusal::refuse};
+use driver_protocol::{Plan, Refusal, RefusalKind, refusal::refuse};
 use executor_plugin::{ContainerFiles, Warning};
 use executor_util::disk::byte_size;
 use reconciler_core::{
     desired::{ClusterShape, RunNodeGroupSpec},
+    hazard::Hazard,
     id::GroupId,
     observed::ClusterState,
 };
@@ -162,12 +163,8 @@ pub(crate) fn check_databases(
 
     let names: Vec<_> = groups.keys().map(|name| name.as_str()).collect();
     let message = format!("this deploy would leave a database of {} behind", names.join(", "));
-    let hint =
-        format!("give it a volume, and run `levelhead up -d`; to give the data up, {way_past}");
     let advice = report(&groups, target);
-    Err(refuse(RefusalKind::Forbidden, message)
-        .with_hint(hint)
-        .with_code(RefusalCode::DatabaseLeftBehind { advice }))
+    Err(Refusal::hazard(Hazard::DatabaseLeftBehind, message, advice, "give it a volume"))
 }
 
 /// The lines that list the files of new groups, whose nodes have just got ready.

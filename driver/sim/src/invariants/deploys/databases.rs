@@ -57,7 +57,7 @@ fn database_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 fn blocks_no_repair(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Refused(refusal) = event else { return Ok(()) };
-    if !matches!(refusal.code, RefusalCode::DatabaseLeftBehind { .. }) {
+    if !matches!(refusal.code, RefusalCode::Hazard { .. }) {
         return Ok(());
     }
 

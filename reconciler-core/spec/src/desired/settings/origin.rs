@@ -14,6 +14,7 @@ use crate::{
     desired::{
         ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
     },
+    hazard::Finding,
     id::{Generation, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
 };
 
@@ -184,6 +185,10 @@ pub struct ApplyOptions {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub release: ReleaseNote,
+    /// The hazards in the file's text. They refuse a deploy that they would harm.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
     /// Set if the file is sent only for its images. The run keeps its groups and stops, and gets these counts.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -225,6 +230,7 @@ impl Origin {
             keeps_finished: false,
             renews_certificates: false,
             release: ReleaseNote::NONE,
+            findings: Vec::new(),
             scales: None,
         },
     };

@@ -16,11 +16,12 @@ use tui_session::{
 
 pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let mut config = ConfigFile::locate(global, file, Purpose::Apply(ResetFlags::default()));
-    let Resolved { loaded, warnings, .. } = config.load(file, catalogue)?.clone();
+    let Resolved { loaded, mut warnings, hazards, .. } = config.load(file, catalogue)?.clone();
     let nodes: u64 = loaded.shape.groups().map(|group| u64::from(group.count)).sum();
     let groups = loaded.shape.groups().len();
     let hooks: BTreeMap<_, Vec<_>> = loaded.shape.groups().filter_map(hooks_of).collect_tree();
     if global.json {
+        warnings.extend(hazards);
         print::json(&serde_json::json!({
             "valid": true,
             "run": loaded.shape.run,
@@ -32,6 +33,9 @@ pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) ->
         }))?;
     } else {
         config.warnings().iter().for_each(print::note);
+        for hazard in hazards {
+            print::note(format!("warning: {hazard}; `up` refuses to deploy this"));
+        }
         let file = tui_session::project_file::shown(file);
         print::line(format!("{} is valid (groups: {groups}, nodes: {nodes})", file.display()));
         for (group, points) in hooks {

@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     desired::{ClusterShape, NodeSpec, Origin, RunNodeGroupSpec, compact_serde::is_default},
+    hazard::Allowed,
     id::{GroupId, ProviderName, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
@@ -509,9 +510,9 @@ pub struct ReleaseNote {
     pub ancestors: Vec<String>,
     /// The last release that the person can have known of. A later one with a newer commit stays.
     pub known_release: Option<u64>,
-    /// True if the person overrules `strict` and `keep_databases`.
+    /// The checks that the person overrides.
     #[serde(skip_serializing_if = "is_default")]
-    pub is_forced: bool,
+    pub allowed: Allowed,
     pub values: Values,
 }
 
@@ -524,7 +525,7 @@ impl ReleaseNote {
         committed_at: None,
         ancestors: Vec::new(),
         known_release: None,
-        is_forced: false,
+        allowed: Allowed::NONE,
         values: Values::NONE,
     };
 }
