@@ -3,11 +3,13 @@
 use reconciler_core::{
     ClusterManager,
     desired::{Amount, ClusterShape, Policy},
+    effect::WorkloadState,
     manager::{Status, Task},
+    observed::ProviderMetadata,
     time::Millis,
 };
 
-use super::cloud::{BROKEN, Program, exited, group, shape, web};
+use super::cloud::{BROKEN, Machine, Program, exited, group, shape, web};
 
 fn reloaded(fleet: &ClusterManager) -> ClusterManager {
     serde_json::from_str(&serde_json::to_string(fleet).expect("JSON")).expect("a fleet")
@@ -132,6 +134,48 @@ fn version_1_loads_and_finishes_its_update() {
     assert!(program.fleet.state().rollouts().next().is_some());
     assert_eq!(program.settle(), Status::Converged);
     assert_eq!(program.running(), ["web-0=v2", "web-1=v2"]);
+}
+
+/// Version 0.1.5 saved these: `web(2, "v1")`, and `web(1, "v1")` after a failed update. Never edit them.
+const CONVERGED: &str = include_str!("172ac97e-converged.json");
+const ROLLED_BACK: &str = include_str!("172ac97e-rolled-back.json");
+
+/// A program that loads `saved`, beside a cloud in which each of its nodes runs `v1`.
+fn upgraded(saved: &str) -> Program {
+    let mut program = Program::new(shape([]));
+    program.fleet = serde_json::from_str(saved).expect("a fleet");
+    program.now = program.now.after(Millis::from_secs(3_600));
+
+    for (_, node) in program.fleet.state().nodes() {
+        let workload = WorkloadState::Running { workload: ProviderMetadata::default() };
+        let machine = Machine { slot: node.slot.to_string(), image: "v1".to_owned(), workload };
+        program.machines.insert(node.attempt.uuid, machine);
+    }
+    program
+}
+
+#[test]
+fn fleet_of_the_last_release_keeps_its_nodes() {
+    let mut program = upgraded(CONVERGED);
+    assert_eq!(program.settle(), Status::Converged);
+    assert_eq!(program.commands, []);
+
+    assert_eq!(program.apply(web(2, "v1")), Status::Converged);
+    assert_eq!(program.commands, []);
+
+    assert_eq!(program.apply(web(2, "v2")), Status::Converged);
+    assert_eq!(program.running(), ["web-0=v2", "web-1=v2"]);
+}
+
+#[test]
+fn update_that_the_last_release_rolled_back_is_not_tried_again() {
+    let mut program = upgraded(ROLLED_BACK);
+    assert_ne!(program.settle(), Status::Converged);
+    assert_eq!(program.commands, []);
+
+    assert_ne!(program.apply(web(1, BROKEN)), Status::Converged);
+    assert_eq!(program.commands, []);
+    assert_eq!(program.running(), ["web-0=v1"]);
 }
 
 #[test]
