@@ -34,7 +34,7 @@ fn a_service_defaults_to_its_own_group_and_the_first_tcp_port() {
 }
 
 #[test]
-fn version_2_surges_behind_a_service_unless_nodes_cannot_overlap() {
+fn version_2_surges_behind_a_domain_unless_nodes_cannot_overlap() {
     let rows = [
         (2, "boot.ports = ['http']", (1, 0)),
         (2, "boot.ports = ['http']\npolicy.update.max_unavailable = 1", (1, 1)),
@@ -49,11 +49,35 @@ fn version_2_surges_behind_a_service_unless_nodes_cannot_overlap() {
     ];
     let registry = ProviderRegistry::new([Arc::new(ProcessFactory) as Arc<dyn ProviderFactory>]);
     for (version, lines, want) in rows {
-        let text = file(version, &format!("{lines}\n[service.web]"));
+        let text = file(version, &format!("{lines}\n[service.web]\ndomains = 'a.test'"));
         let loaded = check(&Source::new("cluster.toml", &text), &registry);
         let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
         let update = &loaded.shape.groups().next().unwrap().policy.update;
         assert_eq!((update.surge(1), update.unavailable(1)), want, "{version}: {lines}");
+    }
+}
+
+#[test]
+fn only_a_group_that_speaks_http_surges_by_default() {
+    let rows = [
+        ("[service.web]", 0, 0),
+        ("policy.probes.readiness.tcp = 'http'\n[service.web]", 0, 0),
+        ("policy.probes.readiness.exec = ['ping']\n[service.web]", 0, 0),
+        ("policy.probes.startup.http = '/'\n[service.web]", 1, 1),
+        ("[service.web]\n[service.site]\ngroup = 'web'\ndomains = 'a.test'", 1, 1),
+        ("policy.update.max_surge = 1\n[service.web]", 1, 1),
+        ("", 0, 0),
+        ("policy.probes.readiness.http = '/'", 0, 1),
+    ];
+    let registry = ProviderRegistry::new([Arc::new(ProcessFactory) as Arc<dyn ProviderFactory>]);
+    for (lines, in_update, in_restart) in rows {
+        let text = file(2, &format!("boot.ports = ['http']\n{lines}"));
+        let shape = check(&Source::new("cluster.toml", &text), &registry).unwrap().shape;
+        let restarted = shape.restarted_rolling(&["web".parse().unwrap()]);
+
+        let surges =
+            [shape, restarted].map(|shape| shape.groups().next().unwrap().policy.update.surge(1));
+        assert_eq!(surges, [in_update, in_restart], "{lines}");
     }
 }
 

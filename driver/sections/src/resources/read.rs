@@ -59,9 +59,9 @@ pub fn apply_defaults<'d>(
     }
     super::compose::keep_names(file, std::slice::from_mut(group), &mut [], &mut Report::default());
     if file.version == FileVersion::V2 {
-        let mut services = resources.iter().filter_map(|(_, it)| it.as_service());
-        let is_served = services.any(|service| service.group == group.group.group);
-        super::services::surge::apply(group, is_served, resources, out);
+        let all = resources.iter().filter_map(|(_, resource)| resource.as_service());
+        let own: Vec<_> = all.filter(|service| service.group == group.group.group).collect();
+        super::services::surge::apply(group, &own, resources, out);
     }
     if !group.group.spec.fixed_ports().is_empty() {
         group.policy_mut().update.max_surge = Amount::Nodes(0);

@@ -64,7 +64,7 @@ tables! {
         /// `recreate` removes all old nodes before it creates new ones. Default: `rolling`.
         mode("0.1.0", Plain, Restored, ALL): Words(&["rolling", "recreate"])
             => Policy(field::update_mode),
-        /// Nodes allowed above `count`, such as 1 or `25%`. Default: 0, usually 1 behind a service.
+        /// Nodes allowed above `count`, such as 1 or `25%`. Default: 0, usually 1 for a web server.
         max_surge("0.1.0", Plain, Restored, ALL): Either(&[NODES, Text])
             => Policy(|policy| amount(policy.update.max_surge)),
         /// Nodes allowed to be unavailable, such as 1 or `25%`. Default: 1, or 0 with surge.

@@ -18,7 +18,7 @@ fn httpd(name: &str, image: &str, script: &str, more: &str) -> String {
         "[group.{name}]\nshape.image = '{image}'\n{more}\n\
          boot.command = ['sh', '-c', 'mkdir /www; ({script}) > /www/index.html; exec httpd -f -p 80 -h /www']\n\
          boot.ports = {{ http = 80 }}\nboot.init = true\nboot.settle = '1ms'\n\
-         policy.update.observation = '0s'\n[service.{name}]\n"
+         policy.probes.readiness = {{ http = '/', interval = '1s' }}\n[service.{name}]\n"
     )
 }
 
@@ -26,7 +26,6 @@ fn httpd(name: &str, image: &str, script: &str, more: &str) -> String {
 fn no_request_fails_while_a_container_that_uses_a_service_is_replaced() {
     let Some(fleet) = Fleet::new("") else { return };
     let world = &fleet.world;
-    // With no probe, a new container is ready before it listens. Docker still accepts connections.
     let file = |version: u32| {
         let script = format!(
             "sleep 0.5; wget -qO /dev/null http://{{service:api}}/ && echo {version} {{nodes:web}}"
@@ -85,7 +84,8 @@ fn a_lone_container_with_a_writable_bind_mount_does_not_surge() {
     for (count, mount, surge) in [(1, "./db:/db", 0), (1, "./db:/db:ro", 1), (2, "./db:/db", 1)] {
         let text = format!(
             "run = 'a'\nuuid = '0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c'\n[service.db]\n[group.db]\n\
-             count = {count}\nshape.image = 'db'\nboot = {{ ports = ['p'], mounts = ['{mount}'] }}\n"
+             count = {count}\nshape.image = 'db'\nboot = {{ ports = ['p'], mounts = ['{mount}'] }}\n\
+             policy.probes.readiness.http = '/'\n"
         );
         let shape = check(&Source::new("cluster.toml", &text), &registry).unwrap().shape;
         assert_eq!(shape.groups().next().unwrap().policy.update.surge(count), surge, "{text}");

@@ -1,18 +1,20 @@
-//! The surge rules of version 2: a group behind a service surges, and one with slot data cannot.
+//! The surge rules of version 2: a web server behind a service surges, and a group with slot data cannot.
+//!
+//! Any other program may be a database, and two copies of one on the same files lose writes.
 
 use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
 use executor_util::placeholder::uses_data;
 use reconciler_core::{
-    desired::{Amount, ResourceSpec, UpdateMode},
+    desired::{Amount, ProbeCheck, ResourceSpec, ServiceSpec, UpdateMode},
     id::ResourceName,
 };
 
 use crate::parsed_group::ParsedGroup;
 
-/// Applies the rules to `group`. `resources` has the declared volumes.
+/// Applies the rules to `group`. `services` are its own, and `resources` has the declared volumes.
 pub(crate) fn apply(
     group: &mut ParsedGroup<'_>,
-    is_served: bool,
+    services: &[&ServiceSpec],
     resources: &[(ResourceName, ResourceSpec)],
     out: &mut Report,
 ) {
@@ -27,6 +29,11 @@ pub(crate) fn apply(
         }
         return;
     }
+
+    if !speaks_http(group, services) {
+        return;
+    }
+
     // A process has no `workdir` in its spec if that is `{data}`. A converted version 1 file has
     // this setting and may surge, but only because it says so.
     let workdir = group.table(&["boot"]).text("workdir", &mut Report::default());
@@ -39,6 +46,7 @@ pub(crate) fn apply(
     };
     let can_surge = policy.mode == UpdateMode::Rolling && spec.claims(access).is_empty();
     let has_budget = update.raw("max_unavailable").is_some();
+    let is_served = !services.is_empty();
     group.may_surge = !is_served && can_surge && !has_data && !has_budget;
     if is_served && can_surge && !has_data {
         group.settings.surge_unless_data = true;
@@ -48,4 +56,10 @@ pub(crate) fn apply(
             policy.max_unavailable = Amount::Nodes(0);
         }
     }
+}
+
+fn speaks_http(group: &ParsedGroup<'_>, services: &[&ServiceSpec]) -> bool {
+    let mut probes = group.group.policy.probes.declared();
+    services.iter().any(|service| service.http.is_some())
+        || probes.any(|(_, probe)| matches!(probe.check, ProbeCheck::Http { .. }))
 }

@@ -59,10 +59,11 @@ pub(crate) fn read<'d>(
     }
 
     references::resolve(file, &services, groups, out);
-    if file.version == FileVersion::V2 {
-        for group in &mut *groups {
-            let is_served = services.iter().any(|(_, spec)| spec.group == group.group.group);
-            surge::apply(group, is_served, others, out);
+    for group in &mut *groups {
+        let all = services.iter().map(|(_, service)| service);
+        let own: Vec<_> = all.filter(|service| service.group == group.group.group).collect();
+        if file.version == FileVersion::V2 {
+            surge::apply(group, &own, others, out);
         }
     }
     let quiet = &mut Report::default();

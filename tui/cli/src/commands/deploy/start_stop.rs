@@ -57,7 +57,7 @@ impl Subjects {
 pub(crate) struct RestartArgs {
     #[command(flatten)]
     subjects: Subjects,
-    /// Replace the nodes of whole groups as an update does, and keep the old ones if the new fail.
+    /// Replace the nodes of whole groups as an update does, and roll back if the new ones fail.
     #[arg(long)]
     rolling: bool,
 }

@@ -56,7 +56,7 @@ fn served_node_keeps_data_that_only_its_script_names() {
             "run = 'it'\nuuid = '{}'\n[service.db]\n[group.db]\ncount = 1\n\
              boot.command = ['sh', '-c', 'echo {version} >> $LEVELHEAD_DATA/rows; \
              exec busybox httpd -f -p 127.0.0.1:{{port}}']\n\
-             policy.update.observation = '0s'\n",
+             policy.probes.readiness = {{ http = '/', statuses = '200-499' }}\n",
             world.uuid()
         ));
         world.expect(0, &["up", "FILE", "--yes"]);

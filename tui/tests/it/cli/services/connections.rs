@@ -27,7 +27,7 @@ fn db(version: u32, drain: &str) -> String {
     format!(
         "[group.db]\nboot.command = ['python3', '-c', '''{ECHO}''', '{{port}}', '{version}']\n\
          boot.settle = '1ms'\npolicy.hooks.pre_stop.command = 'touch stopped-{version}'\n\
-         policy.update.observation = '0s'\n[service.db]\ndrain = '{drain}'\n"
+         policy.update = {{ max_surge = 1, observation = '0s' }}\n[service.db]\ndrain = '{drain}'\n"
     )
 }
 
