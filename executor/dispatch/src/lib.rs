@@ -28,7 +28,7 @@ mod throttle;
 pub use dispatcher::{Dispatcher, Settings};
 pub use notice::Notice;
 pub use preflights::Now;
-pub use probe::{Detail, Probing};
+pub use probe::{Detail, Probing, follows_backend};
 pub use queries::{access::Access, images::Pulls};
 pub use report::{Report, ReportSink};
 pub use shared::FenceReader;

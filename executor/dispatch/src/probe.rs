@@ -54,6 +54,20 @@ pub struct Probing {
     pub probe: Arc<Probe>,
 }
 
+/// True if the backend's verdict on a node is the result of `probe`.
+///
+/// A health check of its image takes the place of the default probe. A kubelet runs that probe itself,
+/// except in a bare Pod.
+pub fn follows_backend(probe: &Probe, lease: &LeaseFacts, workload: &ProviderMetadata) -> bool {
+    if !probe.is_of_served_port() {
+        return probe.is_engine_health();
+    }
+    if lease.handle.get(INDIRECT_PORTS).is_some() {
+        return workload.get(ProviderMetadata::SELF_HEALING).is_some();
+    }
+    lease.handle.get(ProviderMetadata::HEALTH_CHECKED).is_some()
+}
+
 /// How much the failure of a network probe reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
@@ -140,6 +154,10 @@ async fn run_probe(
         return unknown("the driver is shutting down");
     };
     let timeout = Duration::from_millis(probing.probe.timeout.get());
+    if follows_backend(&probing.probe, &probing.lease, &probing.workload) {
+        return provider_probe(shared, throttled, probing, Vec::new(), timeout).await;
+    }
+
     let answer = if let ProbeCheck::Exec { argv } = &probing.probe.check {
         provider_probe(shared, throttled, probing, argv.clone(), timeout).await
     } else {
@@ -147,7 +165,7 @@ async fn run_probe(
         answer.unwrap_or_else(ProbeAnswer::Unknown)
     };
 
-    if probing.lease.handle.get(INDIRECT_PORTS).is_none() || probing.probe.is_engine_health() {
+    if probing.lease.handle.get(INDIRECT_PORTS).is_none() {
         return answer;
     }
     with_verdict(shared, throttled, probing, answer).await

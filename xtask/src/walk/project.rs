@@ -279,6 +279,7 @@ impl Project {
                  boot.command = ['sh', '-c', '{DATABASE}']
                  boot.volumes = ['data']
                  boot.ports = ['sql']
+                 policy.probes.readiness.exec = ['true']
                  policy.update.observation = '500ms'"
             ),
             Role::Migrate => "kind = 'job'\npolicy.restart.attempts = 2".to_owned(),

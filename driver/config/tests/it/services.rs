@@ -1,4 +1,4 @@
-//! The `[service.NAME]` tables, the placeholders for addresses, and the default surge.
+//! The `[service.NAME]` tables, the placeholders for addresses, and the defaults of a served group.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use driver_config::{Source, check};
 use driver_sections::ProviderRegistry;
 use executor_plugin::ProviderFactory;
 use executor_process::ProcessFactory;
+use reconciler_core::desired::Probe;
 
 use super::support::{HEAD, checked, problems};
 
@@ -78,6 +79,32 @@ fn only_a_group_that_speaks_http_surges_by_default() {
         let surges =
             [shape, restarted].map(|shape| shape.groups().next().unwrap().policy.update.surge(1));
         assert_eq!(surges, [in_update, in_restart], "{lines}");
+    }
+}
+
+#[test]
+fn a_served_group_is_probed_on_its_port_and_keeps_its_revision() {
+    let site = "[service.admin]\ngroup = 'web'\n[service.web]\nport = 'b'\ndomains = 'a.test'";
+    let rows = [
+        (2, "[service.web]", Some("a")),
+        (1, "[service.web]", Some("a")),
+        (2, "policy.probes.liveness.tcp = 'b'\n[service.web]", Some("a")),
+        (2, site, Some("b")),
+        (2, "policy.probes.readiness.tcp = 'b'\n[service.web]", None),
+        (2, "kind = 'job'\n[service.web]", None),
+        (2, "", None),
+    ];
+    let group = |version, lines: &str| {
+        let text = file(version, &format!("boot.ports = ['a', 'b']\n{lines}"));
+        Arc::clone(checked(&text).unwrap().shape.groups().next().unwrap())
+    };
+    for (version, lines, port) in rows {
+        let served = group(version, lines);
+
+        let probe = served.policy.probes.readiness.as_deref().filter(|probe| probe.is_implied());
+        let wanted = port.map(|port| Probe::of_served_port(port.to_owned()));
+        assert_eq!(probe, wanted.as_ref(), "{lines}");
+        assert_eq!(served.revision, group(version, "").revision, "{lines}");
     }
 }
 

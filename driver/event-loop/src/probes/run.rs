@@ -105,7 +105,7 @@ impl Probes {
         // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
         let capable = options.is_none() || agents.supports_probe_options(target.attempt.uuid);
         let probe = record.policy.probes.of(target.kind);
-        let capable = capable && !probe.is_some_and(|probe| probe.is_engine_health());
+        let capable = capable && !probe.is_some_and(|probe| follows_backend(record, probe));
         // If the agent is lost, the node may be hanging, so probe it directly.
         if record.has_agent() && capable {
             self.probe_via_agent(cx, agents, target, options);
@@ -238,6 +238,14 @@ fn probe_options(
         }
         ProbeCheck::Exec { .. } => None,
     })
+}
+
+/// True if the provider answers `probe` from what its backend has reported.
+pub(super) fn follows_backend(record: &NodeRecord, probe: &Probe) -> bool {
+    let (Some(lease), Some(workload)) = (record.stage.lease(), record.stage.workload()) else {
+        return false;
+    };
+    executor_dispatch::follows_backend(probe, lease, workload)
 }
 
 /// True if a cluster routes the node's traffic.

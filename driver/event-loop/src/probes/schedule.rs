@@ -17,7 +17,7 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::run::is_pod;
+use super::run::{follows_backend, is_pod};
 
 /// One probe of one workload.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +31,7 @@ pub(crate) struct ProbeTarget {
 struct Entry {
     session: SessionId,
     probe: Arc<Probe>,
+    interval: Millis,
     at: Instant,
     running: bool,
     /// True if the driver was paused while the probe ran, so that a failure may be a false timeout.
@@ -95,6 +96,7 @@ impl ProbeSchedule {
                     Entry {
                         session,
                         probe: Arc::clone(probe),
+                        interval: interval(one, probe),
                         at,
                         running: false,
                         interrupted: false,
@@ -144,7 +146,7 @@ impl ProbeSchedule {
         while self.due.first().is_some_and(|(at, _)| *at <= now) {
             let Some((_, target)) = self.due.pop_first() else { break };
             let Some(entry) = self.entry(&target) else { continue };
-            (entry.running, entry.at) = (true, now + length(entry.probe.interval));
+            (entry.running, entry.at) = (true, now + length(entry.interval));
             taken.push(target);
         }
         taken
@@ -210,6 +212,10 @@ fn is_starting_bare_pod(record: &NodeRecord) -> bool {
     let workload = record.stage.workload();
     let heals = workload.and_then(|workload| workload.get(ProviderMetadata::SELF_HEALING));
     !record.stage.is_ready() && is_pod(record) && heals.is_none()
+}
+
+fn interval(record: &NodeRecord, probe: &Probe) -> Millis {
+    if follows_backend(record, probe) { Probe::engine_health().interval } else { probe.interval }
 }
 
 fn length(length: Millis) -> Duration {

@@ -81,6 +81,8 @@ defects! {
     DestroyFaked => "migration-commits-last",
     /// A failed probe counts as passed.
     ProbeFaked => "only-ready-get-traffic",
+    /// A group behind a service gets no probe of its port.
+    PortUnprobed => "only-ready-get-traffic",
     /// The table of a service is sent only every ten seconds.
     TableDelayed => "unrouted-before-stop",
     /// The run counts as converged while the driver still has checks open.

@@ -43,7 +43,8 @@ pub(crate) fn route(
     let nodes = cluster.groups().flat_map(|(group, _)| serving(cluster, group));
     let routes = nodes.map(|(node, _)| Route {
         attempt: node.attempt.uuid,
-        is_probed: node.policy.probes.readiness.is_some(),
+        is_probed: node.policy.probes.readiness.is_some()
+            || snapshot.shape().is_behind_service(&node.slot.group),
         has_failing_probe: has_wrong_probe(&node.policy) || node.gives_up().is_some(),
         is_vouched_for: is_converged
             && node.probes().any(|(kind, ..)| kind == ProbeKind::Readiness),

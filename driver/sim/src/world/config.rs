@@ -14,7 +14,7 @@ use executor_plugin::{
 };
 use reconciler_core::{
     cost::Money,
-    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec, Policy, ProbeCheck},
+    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec, Policy, Probe, ProbeCheck},
     id::ProviderName,
     ownership::Capacity,
 };
@@ -164,6 +164,7 @@ impl ConfigFile {
             })?;
         self.providers.clone_from(&resolved.loaded.providers);
         let shape = self.with_code(resolved.shape_to_apply(&inputs));
+        let shape = self.with_simulated_ports(&shape);
         let mut origin = shape.origin().clone();
         origin.options.release.values.secrets =
             self.setup.secrets.then(|| resolved.loaded.digest.clone());
@@ -176,6 +177,24 @@ impl ConfigFile {
         let mut settings = shape.settings(&name).cloned().unwrap_or_default();
         settings.surge_unless_data = self.defect != Some(Defect::FilesIgnored);
         Ok(shape.with_settings(&name, settings))
+    }
+
+    /// A simulated node has no socket, so its provider answers the probe of a served port.
+    fn with_simulated_ports(&self, declared: &ClusterShape) -> ClusterShape {
+        let mut shape = declared.clone();
+        for group in declared.groups() {
+            let mut probes = group.policy.probes.clone();
+            if probes.readiness.take_if(|probe| probe.is_of_served_port()).is_none() {
+                continue;
+            }
+
+            if self.defect != Some(Defect::PortUnprobed) {
+                let check = ProbeCheck::Exec { argv: vec!["connect".to_owned()] };
+                probes.readiness = Some(Arc::new(Probe::new(check)));
+            }
+            shape = shape.with_own(&group.group, &probes, &group.policy.hooks);
+        }
+        shape
     }
 
     /// Gives the group with a setup its code, as `up` does from a real folder.

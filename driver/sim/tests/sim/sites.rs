@@ -17,6 +17,11 @@ fn revise(at: u64) -> Value {
 }
 
 #[test]
+fn served_node_gets_no_traffic_before_its_port_is_probed() {
+    assert_found("port-unprobed", site(1, 1, &Value::Null, &json!([revise(20)])));
+}
+
+#[test]
 fn broken_release_is_rolled_back_with_or_without_surge_and_across_drivers() {
     let visitors = json!({"per-second": 20, "broken": 1});
     assert_found("errors-uncounted", site(3, 1, &visitors, &json!([revise(20)])));

@@ -101,7 +101,7 @@ pub(crate) fn unreachable_probe(
     options: &Options,
     group: &RunNodeGroupSpec,
 ) -> Option<OptionProblem> {
-    let mut probes = group.policy.probes.declared();
+    let mut probes = group.policy.probes.declared().filter(|(_, probe)| !probe.is_implied());
     let (kind, _) = probes.find(|(_, probe)| !matches!(probe.check, ProbeCheck::Exec { .. }))?;
     let host = host::explicit(options.host.as_deref(), options.tls.as_ref(), &CliEnv::read())?;
     // An agent runs the probes inside its container.

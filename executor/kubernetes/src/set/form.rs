@@ -153,8 +153,12 @@ impl Form {
 
         let options = shape.probe_options(&group.group, group.revision, kind).cloned();
         let mut result = handler(probe, &options.unwrap_or_default(), values)?;
-        let period = seconds(probe.interval);
-        let mut delay = probe.initial_delay.get().div_ceil(1_000);
+        // A kubelet does not probe a starting Pod sooner than its period, as a driver does.
+        let (period, mut delay) = if probe.is_of_served_port() {
+            (1, 0)
+        } else {
+            (seconds(probe.interval), probe.initial_delay.get().div_ceil(1_000))
+        };
         let mut failures = u64::from(probe.failures);
 
         if kind == ProbeKind::Readiness {

@@ -373,7 +373,9 @@ impl Services {
                 host,
                 port,
                 relay_ms: relay.and_then(|time| time.as_millis().try_into().ok()),
-                probed: probes.any(|probe| !matches!(probe.check, ProbeCheck::Exec { .. })),
+                probed: probes.any(|probe| {
+                    !probe.is_implied() && !matches!(probe.check, ProbeCheck::Exec { .. })
+                }),
                 via: None,
             })
         });

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{canonical::Canon, limits, time::Millis};
 
+/// [`Probe`] cannot gain a field, so a delay that is of no use to a file marks the default probe.
+const SERVED_PORT_MARK: Millis = Millis::new(1);
+
 /// The purpose of a probe. Kinds are ordered as a starting node waits for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -87,6 +90,27 @@ impl Probe {
             successes: limits::PROBE_SUCCESSES,
             failures: limits::PROBE_FAILURES,
         }
+    }
+
+    /// The readiness probe of a group behind a service that declares none. A node with a health check
+    /// follows that instead.
+    #[doc(hidden)]
+    pub const fn of_served_port(port: String) -> Self {
+        let mut probe = Self::new(ProbeCheck::Tcp { port });
+        probe.initial_delay = SERVED_PORT_MARK;
+        probe
+    }
+
+    /// True for [`Self::of_served_port`].
+    #[doc(hidden)]
+    pub fn is_of_served_port(&self) -> bool {
+        matches!(self.check, ProbeCheck::Tcp { .. }) && self.initial_delay == SERVED_PORT_MARK
+    }
+
+    /// True for a probe that is a default, and not in the file.
+    #[doc(hidden)]
+    pub fn is_implied(&self) -> bool {
+        self.is_engine_health() || self.is_of_served_port()
     }
 
     fn canon(&self) -> Canon {

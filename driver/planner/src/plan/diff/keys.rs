@@ -214,6 +214,10 @@ impl Keys {
             }
             ProbeCheck::Tcp { port } => self.set(&format!("{table}.tcp"), port_value(port)),
         }
+        if probe.is_of_served_port() {
+            return;
+        }
+
         let default = Probe::new(check.clone());
         for (key, value, default) in [
             ("initial_delay", duration(*initial_delay), duration(default.initial_delay)),

@@ -1,5 +1,6 @@
 //! The `[service.NAME]` tables, and what they mean for the groups.
 
+mod checks;
 mod http;
 pub mod ingress;
 mod options;

@@ -23,7 +23,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{http, references, surge};
+use super::{checks, http, references, surge};
 use crate::{parsed_group::ParsedGroup, resources::read::Declarations};
 
 /// The maximum number of services. Each one is a process.
@@ -62,6 +62,7 @@ pub(crate) fn read<'d>(
     for group in &mut *groups {
         let all = services.iter().map(|(_, service)| service);
         let own: Vec<_> = all.filter(|service| service.group == group.group.group).collect();
+        checks::probe_port(group, &own);
         if file.version == FileVersion::V2 {
             surge::apply(group, &own, others, out);
         }

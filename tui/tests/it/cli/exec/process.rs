@@ -65,7 +65,8 @@ fn commands_run_through_the_driver_and_end_with_their_node() {
 #[test]
 fn without_a_driver_commands_are_recorded_and_leave_the_run_unlocked() {
     let world = started(
-        "ports = [\"http\"]\n[service.web]\n[group.app]\ncount = 1\n[group.app.boot]\n\
+        "ports = [\"http\"]\n[group.web.policy.probes]\nreadiness.exec = [\"true\"]\n\
+         [service.web]\n[group.app]\ncount = 1\n[group.app.boot]\n\
          command = [\"sleep\", \"3600\"]\nsettle = \"50ms\"\nenv = { WEB = \"{service:web}\" }\n",
     );
     let line =

@@ -8,7 +8,7 @@ use executor::{
     provider::{kubernetes::KubernetesFactory, vast::VastFactory},
 };
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec},
+    desired::{ClusterShape, NodeSpec, Probe},
     observed::ClusterState,
     reconcile::check_migration,
 };
@@ -51,4 +51,19 @@ fn migration_gives_the_group_that_the_file_would() {
             assert!(moved.spec.resources().iter().all(|id| next.resources().get(id).is_some()));
         }
     }
+}
+
+#[test]
+fn probe_of_the_served_port_replaces_no_pod() {
+    let name = "web".parse().unwrap();
+    let file = shape(&World::new(""), "k8s");
+    let group = file.group(&name).unwrap();
+
+    let mut released = group.policy.probes.clone();
+    let probe = released.readiness.replace(Arc::new(Probe::engine_health()));
+    assert!(probe.unwrap().is_of_served_port());
+    let live = file.with_own(&name, &released, &group.policy.hooks);
+
+    assert_eq!(file.with_live_edits_of(&live).group(&name).unwrap().revision, group.revision);
+    assert_eq!(file.needs_driver(group), None);
 }

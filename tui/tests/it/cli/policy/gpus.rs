@@ -35,7 +35,7 @@ fn devices(world: &World) -> Vec<String> {
 #[test]
 fn processes_get_their_own_devices_through_an_update_and_top_measures_them() {
     let world = local(TWO_GPUS);
-    let served = "boot.ports = ['http']\npolicy.update.observation = '0s'\n[service.web]\n";
+    let served = "boot.ports = ['http']\npolicy.probes.readiness.exec = ['true']\n[service.web]\n";
     for version in [1, 2] {
         write_v2(
             &world,

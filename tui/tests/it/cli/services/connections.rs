@@ -42,7 +42,6 @@ fn an_open_connection_delays_a_stop_until_it_ends_or_the_drain_does() {
     let Some(mut world) = python_world(&db(1, "10m")) else { return };
     world.expect(0, UP);
     let address = address_of(&world, "db");
-    // The node counts as ready before it listens, so the first connection is retried.
     let mut old = connect(address).unwrap();
     assert_eq!(line(&mut old), "1\n");
 
@@ -93,5 +92,22 @@ fn a_silent_connection_is_closed_after_its_idle_timeout() {
     assert_eq!(line(&mut silent), "1\n");
     let error = silent.read_line(&mut String::new()).unwrap_err();
     assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
+    world.expect(0, DOWN);
+}
+
+#[test]
+fn a_release_that_never_listens_is_rolled_back_without_a_declared_probe() {
+    let file = |command: &str| {
+        format!("[group.db]\nboot.command = {command}\nboot.ports = ['sql']\n[service.db]\n")
+    };
+    let listening = file(&format!("['python3', '-c', '''{ECHO}''', '{{port}}', '1']"));
+    let Some(world) = python_world(&listening) else { return };
+    world.expect(0, UP);
+
+    let deaf = file("'sleep 600'\npolicy.update.progress_deadline = '6s'");
+    write_v2(&world, &deaf);
+    world.expect(72, UP);
+
+    assert_eq!(line(&mut connect(address_of(&world, "db")).unwrap()), "1\n");
     world.expect(0, DOWN);
 }

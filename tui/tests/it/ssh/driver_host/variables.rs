@@ -194,7 +194,8 @@ fn env_files_seed_the_run_once_and_then_add_only_what_the_file_requires() {
 #[test]
 fn env_set_wins_over_the_file_until_it_is_undone() {
     let Some(rig) = Rig::start(1) else { return };
-    let more = "boot.ports = ['http']\nboot.env.DATABASE_URL = 'db://{service:web}'\n[service.web]";
+    let more = "boot.ports = ['http']\nboot.env.DATABASE_URL = 'db://{service:web}'\n\
+                policy.probes.readiness.exec = ['true']\n[service.web]";
     let ada = seeded(&rig, more);
     let managed = "postgres://app:managed-8a4f@db.test/shop";
     let set = ada.expect(0, &format!("levelhead env set DATABASE_URL={managed} --yes"));

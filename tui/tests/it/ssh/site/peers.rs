@@ -92,7 +92,8 @@ fn host_whose_sshd_forbids_forwarding_is_named() {
     let key = rig.dir().join("id.pub");
     let allowed = std::fs::read_to_string(&key).unwrap();
     std::fs::write(key, format!("no-port-forwarding {allowed}")).unwrap();
-    let unprobed = "[group.api]\nprovider = 'own'\nboot.command = 'sleep 600'\nboot.ports = ['http']\n[service.api]\n";
+    let unprobed = "[group.api]\nprovider = 'own'\nboot.command = 'sleep 600'\nboot.ports = ['http']\n\
+                    policy.probes.readiness.exec = ['true']\n[service.api]\n";
     let mut world = world(&rig, &(rig.provider("own") + unprobed));
     assert!(world.expect(0, &["up", "--yes"]).err.contains("refuses SSH forwarding"));
     assert_eq!(world.status()["problems"][0]["kind"], "forwarding-refused");

@@ -95,13 +95,13 @@ impl ClusterShape {
         if edited.is_empty() { self } else { self.redeployed_after(live, edited) }
     }
 
-    /// The probe of `kind` with its options, unless it only stands for the container's health check.
+    /// The probe of `kind` with its options, unless it is only a default.
     fn declared_probe<'a>(
         &'a self,
         group: &'a RunNodeGroupSpec,
         kind: ProbeKind,
     ) -> Option<(&'a Arc<Probe>, Option<&'a Arc<ProbeOptions>>)> {
-        let probe = group.policy.probes.of(kind).filter(|probe| !probe.is_engine_health())?;
+        let probe = group.policy.probes.of(kind).filter(|probe| !probe.is_implied())?;
         Some((probe, self.probe_options(&group.group, group.revision, kind)))
     }
 
@@ -133,7 +133,7 @@ impl ClusterShape {
         }
 
         // A container has one readiness probe, and a health check becomes that.
-        let is_declared = !policy.probes.readiness.as_ref()?.is_engine_health();
+        let is_declared = !policy.probes.readiness.as_ref()?.is_implied();
         let is_checked =
             container.healthcheck.is_some_and(|check| !check.test.is_empty() && !check.is_off());
         if is_declared && (is_checked || !self.kubelet_can_run(group, ProbeKind::Readiness)) {
