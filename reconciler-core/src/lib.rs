@@ -254,8 +254,8 @@ pub mod reconcile {
     };
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{
-        ErrorComparison, ErrorVerdict, awaits_assets, backends, judging, only_with_assets,
-        serving_without_ssh,
+        ErrorComparison, ErrorVerdict, MAX_ERRORS, awaits_assets, backends, judging,
+        only_with_assets, serving_without_ssh,
     };
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{Rung, Standing, held_dependency};

@@ -30,6 +30,12 @@ pub(crate) fn apply(
             update.max_surge = usual.max_surge;
             update.max_unavailable = usual.max_unavailable;
         }
+        if written.raw("max_errors").is_none() {
+            group.settings.max_errors = None;
+            if written.raw("observation").is_none() {
+                group.policy_mut().update.observation = Millis::ZERO;
+            }
+        }
         if written.raw("on_failure").is_none() {
             group.policy_mut().update.on_failure = OnFailure::Hold;
         }

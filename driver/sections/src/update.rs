@@ -17,7 +17,7 @@ use toml::{Spanned, de::DeValue};
 
 const AMOUNT_HINT: &str = "use a number of nodes, such as 1, or a percentage, such as \"25%\"";
 /// The default of `observation` with `max_errors`, which needs time to see requests.
-const JUDGED_OBSERVATION: Millis = Millis::from_secs(5);
+pub(crate) const JUDGED_OBSERVATION: Millis = Millis::from_secs(5);
 
 /// Returns the update policy, and `progress_deadline` with its location. `settle` is `None` if it
 /// was already reported as too long.
@@ -143,11 +143,6 @@ pub(crate) fn judge_for(group: &Section<'_>, out: &mut Report) -> Option<Millis>
     let policy = group.sub_free("policy", "", quiet);
     let update = policy.sub_free("update", "", quiet);
     let time = update.duration("judge_for", out).filter(|time| time.value > Millis::ZERO)?;
-    if update.raw("max_errors").is_none() {
-        let problem = Diagnostic::new(time.span, "`judge_for` has no effect without `max_errors`");
-        out.warn(problem.hint("add `max_errors = \"5%\"` beside it"));
-        return None;
-    }
     Some(time.value)
 }
 

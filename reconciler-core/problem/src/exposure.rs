@@ -48,6 +48,7 @@ pub fn exposures(desired: &ClusterShape, open: &[NodePort]) -> Vec<Problem> {
             message: Redacted::new(&format!(
                 "{cause}, or block such ports in a firewall and set `ingress.firewall = true`"
             )),
+            failing_revision: None,
         });
     }
     problems

@@ -6,7 +6,7 @@ use alloc::{
 };
 use core::fmt::Display;
 
-use super::{ProblemKind, survey::Survey};
+use super::{Problem, ProblemKind, survey::Survey};
 use crate::{
     desired::{
         GroupKind, ProbeKind, RunNodeGroupSpec,
@@ -16,6 +16,7 @@ use crate::{
     id::{GroupId, RevisionDigest},
     observed::{NodeRecord, ProbeVerdict, conditions::CRASHES_MAX},
     reconcile::{ErrorComparison, ErrorVerdict, serving_without_ssh},
+    redact::Redacted,
     time::Millis,
 };
 
@@ -71,7 +72,7 @@ impl Survey<'_> {
             let probation = self.observed.run_record().probations.get(name);
             // The end of the next update decides.
             if self.observed.rollout(name).is_some() {
-                self.keep(ProblemKind::ReleaseFailing, name.as_str());
+                self.keep_failing_release(group);
                 continue;
             }
 
@@ -89,13 +90,28 @@ impl Survey<'_> {
                 Some(errors)
                     if errors.verdict == ErrorVerdict::Suspect || errors.new.requests == 0 =>
                 {
-                    self.keep(ProblemKind::ReleaseFailing, name.as_str());
+                    self.keep_failing_release(group);
                     continue;
                 }
                 Some(_) | None => continue,
             };
-            self.add(ProblemKind::ReleaseFailing, name.as_str(), Some(name), &message);
+            self.push(Problem {
+                kind: ProblemKind::ReleaseFailing,
+                subject: name.to_string(),
+                group: Some(name.clone()),
+                message: Redacted::new(&message),
+                failing_revision: Some(group.revision),
+            });
         }
+    }
+
+    /// Keeps the reported problem of `group`, without blaming a later revision for it.
+    fn keep_failing_release(&mut self, group: &RunNodeGroupSpec) {
+        let Some(known) = self.reported(ProblemKind::ReleaseFailing, group.group.as_str()) else {
+            return;
+        };
+        let failing_revision = known.failing_revision.filter(|failed| *failed == group.revision);
+        self.push(Problem { failing_revision, ..known.clone() });
     }
 
     /// True if a node has died twice soon after a deploy, or is on hold for that. An update watches its

@@ -50,6 +50,7 @@ impl<'a> Survey<'a> {
             subject: subject.to_string(),
             group: group.cloned(),
             message: Redacted::new(message),
+            failing_revision: None,
         });
     }
 

@@ -289,6 +289,25 @@ fn max_errors_is_a_percentage_and_needs_time_to_observe() {
 }
 
 #[test]
+fn a_group_behind_domains_is_judged_by_default() {
+    let rows = [
+        ("domains = 'a.test'", "", Some("5%"), 5_000),
+        ("domains = 'a.test'", "observation = '1s'", Some("5%"), 1_000),
+        ("domains = 'a.test'", "progress_deadline = '4s'", Some("5%"), 2_000),
+        ("", "", None, 0),
+    ];
+    for (service, update, limit, observation) in rows {
+        let text = format!("{WEB}{service}\n[group.web.policy.update]\n{update}");
+        let shape = checked_with_hosts(&text).unwrap().shape;
+
+        let group = shape.groups().next().unwrap();
+        let found = shape.settings(&group.group).and_then(|settings| settings.max_errors);
+        assert_eq!(found.map(|limit| limit.to_string()).as_deref(), limit, "{text}");
+        assert_eq!(group.policy.update.observation.get(), observation, "{text}");
+    }
+}
+
+#[test]
 fn trusted_headers_are_whole_names() {
     let keys = |names: &str| {
         format!(

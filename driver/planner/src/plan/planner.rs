@@ -394,7 +394,7 @@ impl PlanJob {
         }
         let goes_back = self.goes_back || !self.restores.is_empty();
         run_notes::add_timing(&mut view, &self.base, &self.target, goes_back, self.now);
-        run_notes::add_gateways(&mut view, &self.base, &self.target, goes_back, &|name| {
+        run_notes::add_gateways(&mut view, &self.base, &self.target, &|name| {
             self.clusters.contains(name)
         });
         run_notes::add_autoscale(&mut view, &self.base, &self.target);

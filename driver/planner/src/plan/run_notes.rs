@@ -185,12 +185,11 @@ pub(super) fn add_note(plan: &mut Plan, name: &GroupId, note: String) {
     }
 }
 
-/// Says when a gateway stays or closes, and when it could judge an update.
+/// Says when a gateway stays or closes.
 pub(super) fn add_gateways(
     plan: &mut Plan,
     base: &ClusterShape,
     target: &ClusterShape,
-    goes_back: bool,
     is_cluster: IsCluster<'_>,
 ) {
     for (caller, service) in callers_left_behind(base, target, is_cluster) {
@@ -207,7 +206,6 @@ pub(super) fn add_gateways(
             }
             continue;
         };
-        let is_judged = target.settings(&service.group).is_some_and(|own| own.max_errors.is_some());
         let stays = has_gateway(target, name, is_cluster);
         let note = if !stays && has_gateway(base, name, is_cluster) {
             format!(
@@ -223,9 +221,6 @@ pub(super) fn add_gateways(
             format!(
                 "Warning: the Ingress of `{name}` goes with the last Pod. Visitors must then reach the gateway."
             )
-        } else if !goes_back && !is_judged {
-            "Warning: without `policy.update.max_errors`, failing requests do not roll this back."
-                .to_owned()
         } else {
             continue;
         };

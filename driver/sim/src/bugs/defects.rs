@@ -155,6 +155,8 @@ defects! {
     RemovalForgotten => "removal-is-listed",
     /// `canary` is not read.
     CanaryIgnored => "canary-pauses",
+    /// A group behind domains gets no `max_errors` by default.
+    TrafficUnjudged => "broken-release-stops",
     /// The gateways count no errors.
     ErrorsUncounted => "broken-release-stops",
     /// They count the errors of an outage only for new nodes.

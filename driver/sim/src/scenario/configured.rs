@@ -87,7 +87,7 @@ fn interrupt_observation(
     inputs: &mut Vec<Timed>,
     rng: &mut Rng,
 ) {
-    // A site with visitors has the observation that `max_errors` implies.
+    // A site with visitors keeps its default observation.
     if setup.visitors.is_some() || !rng.one_in(3) {
         return;
     }

@@ -70,7 +70,7 @@ pub struct Setup {
     pub site: Option<String>,
     /// A group at `/static` of the site. Its name must sort after that of the site.
     pub assets: Option<String>,
-    /// The requests to the site. Its group then has `max_errors`.
+    /// The requests to the site.
     pub visitors: Option<Visitors>,
     /// True if the volume of `writer` is backed up in the scenario's first minutes.
     pub backups: bool,

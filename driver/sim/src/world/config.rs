@@ -164,7 +164,14 @@ impl ConfigFile {
             })?;
         self.providers.clone_from(&resolved.loaded.providers);
         let shape = self.with_code(resolved.shape_to_apply(&inputs));
-        let shape = self.with_simulated_ports(&shape);
+        let mut shape = self.with_simulated_ports(&shape);
+        if self.defect == Some(Defect::TrafficUnjudged)
+            && let Some(site) = self.setup.site.as_ref().and_then(|name| name.parse().ok())
+        {
+            let mut settings = shape.settings(&site).cloned().unwrap_or_default();
+            settings.max_errors = None;
+            shape = shape.with_settings(&site, settings);
+        }
         let mut origin = shape.origin().clone();
         origin.options.release.values.secrets =
             self.setup.secrets.then(|| resolved.loaded.digest.clone());
@@ -290,7 +297,6 @@ impl ConfigFile {
             add(&format!("policy.update.canary = {nodes}"));
         }
         if setup.visitors.is_some() && setup.site.as_ref() == Some(name) {
-            add("policy.update.max_errors = '5%'");
             if setup.visitors.is_some_and(|visitors| visitors.late)
                 && self.defect != Some(Defect::JudgeForIgnored)
             {

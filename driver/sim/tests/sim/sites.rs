@@ -25,6 +25,7 @@ fn served_node_gets_no_traffic_before_its_port_is_probed() {
 fn broken_release_is_rolled_back_with_or_without_surge_and_across_drivers() {
     let visitors = json!({"per-second": 20, "broken": 1});
     assert_found("errors-uncounted", site(3, 1, &visitors, &json!([revise(20)])));
+    assert_found("traffic-unjudged", site(3, 1, &visitors, &json!([revise(20)])));
     for (count, surge, crash_at) in [(1, 1, 90), (3, 0, 90), (1, 1, 21)] {
         let outcome =
             play(&site(count, surge, &visitors, &json!([revise(20), [crash_at, crash()]])));

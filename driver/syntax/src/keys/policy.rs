@@ -82,7 +82,7 @@ tables! {
         /// The number of new nodes after which the update pauses.
         canary("0.1.2", Plain, Restored, ALL): NODES
             => Settings(|settings| number(settings.canary?)),
-        /// Fails the update if new nodes fail this many more requests, such as `5%`.
+        /// Fails the update if new nodes fail this many more requests. Default: `5%` behind `domains`.
         max_errors("0.1.3", Plain, Restored, REQUESTS): Text
             => Settings(|settings| text(settings.max_errors?)),
         /// How long after an update a URL that no longer works rolls its release back.

@@ -36,7 +36,7 @@ pub use resources::{
 #[doc(hidden)]
 pub use rollout::{
     backends::{backends, has_visitors},
-    errors::{ErrorComparison, judging},
+    errors::{ErrorComparison, MAX_ERRORS, judging},
     evidence::ErrorVerdict,
     neighbours::{awaits_assets, only_with_assets},
 };

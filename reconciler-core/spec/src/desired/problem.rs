@@ -6,7 +6,10 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{id::GroupId, redact::Redacted};
+use crate::{
+    id::{GroupId, RevisionDigest},
+    redact::Redacted,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -119,6 +122,9 @@ pub struct Problem {
     pub group: Option<GroupId>,
     /// The cause, and the remedy if there is one.
     pub message: Redacted,
+    /// The revision that fails, while it is the group's. The problem outlasts it until a successor has served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_revision: Option<RevisionDigest>,
 }
 
 impl Problem {

@@ -107,7 +107,10 @@ pub(super) async fn check(link: &DriverClient, edit: &Edit) -> Result<(), Failur
             return Err(Failure { details, ..down.hint("levelhead status") });
         }
         let shown = features.problems.iter().filter(|problem| {
+            // Such an `up` fails with the problem.
+            let is_fatal = problem.failing_revision.is_some() && matches!(edit, Edit::File { .. });
             matches!(problem.kind, ProblemKind::ForwardingRefused | ProblemKind::ReleaseFailing)
+                && !is_fatal
         });
         shown.map(problem_line).for_each(print::note);
         break;

@@ -6,7 +6,7 @@ use driver_controller::{StartMode, clock::millis};
 use driver_protocol::{
     Edit, OutstandingKind, OutstandingView, Plan, ResourceView, RunState, RunView, WaitsForView,
 };
-use reconciler_core::id::Generation;
+use reconciler_core::id::{Generation, GroupId};
 use tokio::time::Instant;
 use tui_session::{
     args::flags::ApplyFlags,
@@ -177,12 +177,36 @@ async fn conclude(
     if has_services {
         super::gateways::show_errors(context, &session.link, edit, is_rolled_back(view)).await;
     }
+    if matches!(edit, Edit::File { .. }) && view.state == RunState::Converged {
+        check_release(&session.link, &[]).await?;
+    }
     if *edit == Edit::Down && view.state == RunState::Converged {
         check_provider_tests(context, session).await?;
     }
     show_jobs(context, &session.link, view).await;
     let resources = context.hints.resources(resources);
     summary::show(context, session, edit, plan, view, &resources, deploy).await
+}
+
+/// Fails if the release that serves is failing in one of `groups`. Without any, every group counts.
+pub async fn check_release(
+    link: &driver_client::DriverClient,
+    groups: &[GroupId],
+) -> Result<(), Failure> {
+    // The run has converged even if the driver exits before it answers.
+    let problems = link.query(driver_protocol::query::Features).await.unwrap_or_default().problems;
+    let details: Vec<_> = problems
+        .iter()
+        .filter(|problem| problem.failing_revision.is_some())
+        .filter(|problem| groups.is_empty() || problem.group.iter().any(|own| groups.contains(own)))
+        .map(features::problem_line)
+        .collect();
+    if details.is_empty() {
+        return Ok(());
+    }
+
+    let failure = Failure::new(Exit::Partial, "the nodes are ready, but their release is failing");
+    Err(Failure { details, ..failure.hint("levelhead status") })
 }
 
 /// Fails if machines that `doctor` rented may still be billed.

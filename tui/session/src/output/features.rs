@@ -12,7 +12,7 @@ use reconciler_core::{
     image::ImageLease,
     leadership::Obstacle,
     problem::{Problem, ProblemKind},
-    reconcile::{ErrorComparison, ErrorVerdict},
+    reconcile::ErrorComparison,
     supply::ImageVerdict,
 };
 use tui_model::model::external::Brief;
@@ -75,10 +75,6 @@ pub fn errors_line(errors: &ErrorComparison) -> String {
     let paths: Vec<_> = errors.failing_paths.iter().map(|(path, _)| path.as_str()).collect();
     if !paths.is_empty() {
         parts.push(format!("failing paths: {}", escape::line(&paths.join(", "))));
-    }
-    if errors.verdict == ErrorVerdict::Worse && errors.max_errors.is_none() {
-        parts.push("`policy.update.max_errors` would roll such a release back".to_owned());
-        return format!("warning: in the update of {group}, {}", parts.join("; "));
     }
     if let Some(until) = errors.rolls_back_until {
         parts.push(format!(

@@ -63,7 +63,8 @@ fn mistakes_and_a_lost_claim_cost_no_pod() {
         let world = world("");
         let write = |options: &str, more: &str| {
             world.write_raw(&format!("run = 'it'\ndriver.host = 'k8s'\n[provider.k8s]\nkind = 'kubernetes'\nlock_images = false\n\
-                 copy_image = 'localhost/bb:1'\n{options}\n[service.web]\nlisten = 80\n[group.web]\n{POD}\nboot.ports = ['http']\n{more}"));
+                 copy_image = 'localhost/bb:1'\n{options}\n[service.web]\nlisten = 80\n[group.web]\n{POD}\nboot.ports = ['http']\n\
+                 policy.probes.readiness.exec = ['true']\n{more}"));
         };
         write("storage_class = 'typo'", "");
         let mut first = world.spawn("up", &["up", "--yes"]);

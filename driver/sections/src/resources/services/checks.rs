@@ -2,9 +2,13 @@
 
 use std::sync::Arc;
 
-use reconciler_core::desired::{GroupKind, Probe, ServiceSpec};
+use reconciler_core::{
+    desired::{GroupKind, Probe, ServiceSpec},
+    reconcile::MAX_ERRORS,
+    time::Millis,
+};
 
-use crate::parsed_group::ParsedGroup;
+use crate::{parsed_group::ParsedGroup, provider::Providers, update::JUDGED_OBSERVATION};
 
 /// Gives `group` a probe of the port that its `services` serve, unless its file says when a node is ready.
 pub(super) fn probe_port(group: &mut ParsedGroup<'_>, services: &[&ServiceSpec]) {
@@ -22,4 +26,31 @@ pub(super) fn probe_port(group: &mut ParsedGroup<'_>, services: &[&ServiceSpec])
 
     let probe = Probe::of_served_port(service.port.clone());
     group.policy_mut().probes.readiness = Some(Arc::new(probe));
+}
+
+/// Lets visitors judge the updates of `group`, if one of its `services` has domains.
+pub(super) fn judge_traffic(
+    group: &mut ParsedGroup<'_>,
+    services: &[&ServiceSpec],
+    providers: &Providers,
+) {
+    let has_domains = services.iter().any(|service| service.http.is_some());
+    let is_job = group.group.policy.kind == GroupKind::Job;
+    if !has_domains || is_job || group.settings.max_errors.is_some() {
+        return;
+    }
+
+    // The requests of a cluster's Ingress pass no gateway.
+    let mut declared = group.rules.providers.iter().filter_map(|name| providers.valid.get(name));
+    if declared.all(|provider| provider.kind == "kubernetes") {
+        return;
+    }
+
+    group.settings.max_errors = Some(MAX_ERRORS);
+    if group.table(&["policy", "update"]).raw("observation").is_none() {
+        // A default must not conflict with a short deadline in the file.
+        let update = &mut group.policy_mut().update;
+        update.observation =
+            JUDGED_OBSERVATION.min(Millis::new(update.progress_deadline.get() / 2));
+    }
 }

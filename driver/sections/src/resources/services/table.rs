@@ -63,6 +63,7 @@ pub(crate) fn read<'d>(
         let all = services.iter().map(|(_, service)| service);
         let own: Vec<_> = all.filter(|service| service.group == group.group.group).collect();
         checks::probe_port(group, &own);
+        checks::judge_traffic(group, &own, file.providers);
         if file.version == FileVersion::V2 {
             surge::apply(group, &own, others, out);
         }
@@ -118,14 +119,18 @@ fn check_max_errors(
     let has_domains = |group| {
         services.iter().any(|(_, service)| service.group == group && service.http.is_some())
     };
-    if group.settings.max_errors.is_some() && !visited.any(|other| has_domains(other.group.clone()))
-    {
-        let span = span_of(&group.table(&["policy", "update"]), "max_errors");
-        let message =
-            format!("`max_errors` has no effect, because no service of `{name}` has `domains`");
-        out.warn(
-            Diagnostic::new(span, message).hint("give its service `domains`, list it in the `after` of a group that has them, or remove the key"),
-        );
+
+    // An application behind a web server is judged only if it asks for that.
+    let is_judged = has_domains(name.clone())
+        || (group.settings.max_errors.is_some()
+            && visited.any(|other| has_domains(other.group.clone())));
+    let update = group.table(&["policy", "update"]);
+    let written = ["max_errors", "judge_for"].into_iter().find(|key| update.raw(key).is_some());
+    if !is_judged && let Some(key) = written {
+        let message = format!("`{key}` has no effect, because no service of `{name}` has `domains`");
+        let hint = "give its service `domains`, set `max_errors` and list it in the `after` of a \
+                    group that has them, or remove the key";
+        out.warn(Diagnostic::new(span_of(&update, key), message).hint(hint));
     }
 }
 

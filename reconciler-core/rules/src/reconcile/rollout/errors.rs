@@ -39,8 +39,9 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// The limit for a warning and a problem if the group has no `max_errors`.
-const WARN_ABOVE: Percent = Percent::from_hundredths(500);
+/// The default of `max_errors`.
+#[doc(hidden)]
+pub const MAX_ERRORS: Percent = Percent::from_hundredths(500);
 /// How much longer than `observation` a node is watched while it is suspect, or counts are missing.
 const EXTENSION_MAX: Millis = Millis::from_secs(30);
 /// The least and the most seconds that the driver is given to notice that a dependency is down.
@@ -327,7 +328,7 @@ fn worst_paths(pages: &[&Finding]) -> Vec<(String, u32)> {
 impl ErrorComparison {
     /// The comparison for a group without dependencies.
     pub fn new(group: &GroupId, figures: &[&Figures], max_errors: Option<Percent>) -> Self {
-        let limit = max_errors.unwrap_or(WARN_ABOVE);
+        let limit = max_errors.unwrap_or(MAX_ERRORS);
         Self::judge(group, &Case { figures, judging: None, notice_seconds: 0, limit }, max_errors)
     }
 
@@ -409,7 +410,7 @@ impl ErrorComparison {
             figures: &figures(observed, group, judging.update),
             judging: Some(judging),
             notice_seconds: notice_seconds(desired, group),
-            limit: max_errors.unwrap_or(WARN_ABOVE),
+            limit: max_errors.unwrap_or(MAX_ERRORS),
         };
 
         let mut needed = dependencies(desired, group).into_iter().map(|spec| &spec.group);
@@ -487,6 +488,7 @@ impl Judgement {
         now: Timestamp,
     ) -> Option<Self> {
         let group = &wanted.group;
+        // A release that began without a limit, as under 0.1.5, ends without one.
         max_errors(desired, group)?;
         observed.rollout(group)?;
         let update = judging(observed, desired, group)?.update;

@@ -7,7 +7,10 @@ use driver_client::DriverClient;
 use driver_protocol::{OutstandingView, RunState, RunView, WaitsForView};
 use reconciler_core::id::GroupId;
 use tokio::time::{sleep, sleep_until, timeout_at};
-use tui_change::change::{deadline::Deadline, wait::show_jobs};
+use tui_change::change::{
+    deadline::Deadline,
+    wait::{check_release, show_jobs},
+};
 use tui_inspect::status;
 use tui_session::{
     args::values::WaitCondition,
@@ -75,7 +78,11 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
                 if last.is_some() {
                     progress.show(&view);
                 }
-                if let Some(outcome) = verdict(context, condition, &view) {
+                if let Some(verdict) = verdict(condition, &view) {
+                    let outcome = match verdict {
+                        Ok(()) => conclude(context, &link, condition, &view).await,
+                        Err(failure) => Err(failure),
+                    };
                     if *condition != WaitCondition::Driver && !context.global.json {
                         drop(timeout_at(until, show_jobs(context, &link, &view)).await);
                     }
@@ -118,8 +125,8 @@ async fn driver(context: &Context) -> DriverClient {
     }
 }
 
-/// The outcome that `view` decides, or `None` to keep waiting.
-fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Option<Outcome> {
+/// Whether `view` meets the condition or rules it out. `None` means to keep waiting.
+fn verdict(condition: &WaitCondition, view: &RunView) -> Option<Result<(), Failure>> {
     let converged = view.state == RunState::Converged;
     let done = match condition {
         WaitCondition::Driver => view.driver.is_some(),
@@ -135,7 +142,7 @@ fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Opti
         },
     };
     if done {
-        return Some(report(context, condition, view));
+        return Some(Ok(()));
     }
     let old = matches!(condition, WaitCondition::Generation(wanted) if view.generation < *wanted);
     (view.state == RunState::Held && !old).then(|| Err(held(view)))
@@ -162,6 +169,21 @@ fn are_ready(names: &[GroupId], view: &RunView) -> Result<bool, Failure> {
         are_ready &= rechecks.all(|one| one.group().as_ref() != Some(name));
     }
     Ok(are_ready)
+}
+
+/// Reports a condition that is met, unless the release of its nodes is failing.
+async fn conclude(
+    context: &Context,
+    link: &DriverClient,
+    condition: &WaitCondition,
+    view: &RunView,
+) -> Outcome {
+    match condition {
+        WaitCondition::Driver => {}
+        WaitCondition::Ready(names) => check_release(link, names).await?,
+        WaitCondition::Converged | WaitCondition::Generation(_) => check_release(link, &[]).await?,
+    }
+    report(context, condition, view)
 }
 
 fn report(context: &Context, condition: &WaitCondition, view: &RunView) -> Outcome {

@@ -143,7 +143,7 @@ fn older_driver_is_not_sent_keys_that_it_would_ignore() {
         (format!("{job}boot.source = '.'"), "`source` of group `tick`"),
         (format!("{job}boot.secret_env.K = 'cmd:echo 1'"), "a `cmd:` secret of group `tick`"),
         ("[service.idle]\ngroup = 'web'\nidle_timeout = '1m'".into(), "`idle_timeout` of service"),
-        ("[service.site]\ngroup = 'web'\ndomains = 'a.localhost'".into(), "`domains` of service"),
+        ("[service.site]\ngroup = 'web'\ndomains = 'a.localhost'".into(), "`max_errors` of group"),
         (
             "[service.tcp]\ngroup = 'web'\nproxy_protocol = true".into(),
             "`proxy_protocol` of service",

@@ -176,11 +176,11 @@ class AppleContainer(Mac):
         (pid_file,) = self.home.glob("containers/*/pid")
         return pid_file.parent
 
-    def crash(self):
+    def crash(self, code=0):
         before = self.attempts()["web-0"]
         os.kill(int((self.running() / "pid").read_text()), signal.SIGKILL)
         self.until(lambda: self.attempts().get("web-0", before) != before)
-        self.sh("levelhead wait")
+        self.sh("levelhead wait", code)
         self.assert_serves()
 
     def assert_nothing_is_left(self):
@@ -228,7 +228,9 @@ class AppleContainer(Mac):
         (self.home / "service-stopped").unlink()
         self.sh("levelhead up -d --yes")
         self.assertEqual(self.running(), survivor)
-        self.crash()
+
+        # A second death so soon after the deploy counts against its release.
+        self.crash(72)
         self.sh("levelhead down --yes")
         self.assert_nothing_is_left()
 

@@ -61,13 +61,13 @@ fn visitor(rig: &Rig) -> Child {
 #[test]
 fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
     let Some(rig) = Rig::start(0) else { return };
-    let mut world = world(&rig, &shop(1, "", "max_errors = '5%'"));
+    let world = world(&rig, &shop(1, "", ""));
     fs::write(world.dir().join("shop.py"), SHOP).unwrap();
     world.expect(0, &["up", "--yes"]);
     let visitor = visitor(&rig);
     let served = || sh(&rig, None, "curl -sS -H 'Host: a.test' 127.0.0.1");
 
-    write(&world, &shop(2, "yes", "max_errors = '5%'"));
+    write(&world, &shop(2, "yes", ""));
     let up = world.expect(72, &["up", "--yes"]).err;
     for words in ["new nodes failed", "max_errors is 5%", "failing paths: /cart"] {
         assert!(up.contains(words), "{up}");
@@ -86,15 +86,6 @@ fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
     write(&world, &shop(5, "yes", "max_errors = '5%'"));
     let up = world.expect(72, &["up", "--yes"]).err;
     assert!(up.contains("failing paths: /cart"), "{up}");
-
-    write(&world, &shop(4, "yes", "canary = 1"));
-    let up = world.expect(72, &["up", "--yes"]);
-    assert!((up.out + &up.err).contains("without `policy.update.max_errors`"));
-    world.drive();
-    let warning = "warning: in the update of web, new nodes failed";
-    until_true("the canary is compared", || world.run(&["status"]).out.contains(warning));
-    world.stop_drivers();
-    world.expect(0, &["update", "web", "--resume", "--yes"]);
 
     let visited = visitor.wait_with_output().unwrap();
     assert!(visited.status.success() && visited.stdout.is_empty(), "{visited:?}");
@@ -251,6 +242,10 @@ fn alerts_name_the_release_and_a_migration_rules_out_a_late_rollback() {
     }
     assert!(world.run(&["status"]).out.contains("failing paths: /cart"));
     assert_eq!(carts(), "/2.css".repeat(30));
+    for command in [&["up", "--yes"][..], &["wait"]] {
+        let failed = world.expect(72, command).err;
+        assert!(failed.contains("their release is failing"), "{failed}");
+    }
 
     write(&world, &file(3, "empty"));
     world.expect(72, &["up", "--yes"]);
@@ -423,10 +418,10 @@ fn release_without_a_front_page_fails_with_no_visitor() {
     let world = world(&rig, &shop(1, "", ""));
     fs::write(world.dir().join("shop.py"), SHOP).unwrap();
     world.expect(0, &["up", "--yes"]);
-    write(&world, &shop(2, "empty", "max_errors = '5%'"));
+    write(&world, &shop(2, "empty", ""));
     let up = world.expect(72, &["up", "--yes"]).err;
     assert!(up.contains("the front page with 404, and old nodes with 200"), "{up}");
-    write(&world, &shop(2, "empty", ""));
+    write(&world, &shop(2, "empty", "max_errors = '100%'"));
     let up = world.expect(72, &["up", "--yes"]).err;
     assert!(
         up.contains("a.test is no longer served on the driver's machine: it answers with 404"),
