@@ -78,6 +78,7 @@ pub(crate) fn ingress_of(shape: &ClusterShape, providers: &Providers) -> Option<
         https: settings.https,
         trusted_proxies: settings.trusted_proxies.clone(),
         trusted_headers: settings.trusted_headers.clone(),
+        hides_localhost: settings.hides_localhost,
         rules: Vec::new(),
         protected_rules: Vec::new(),
         options: BTreeMap::new(),

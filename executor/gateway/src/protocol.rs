@@ -126,6 +126,9 @@ pub struct Ingress {
     pub trusted_proxies: Vec<String>,
     #[serde(default)]
     pub trusted_headers: Vec<String>,
+    /// True if the names under `localhost` are served only to clients on this machine.
+    #[serde(default)]
+    pub hides_localhost: bool,
     /// The end of each certificate.
     #[serde(default)]
     pub expiries: BTreeMap<String, Timestamp>,

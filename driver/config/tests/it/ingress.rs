@@ -268,6 +268,24 @@ fn each_mistake_in_the_options_gets_one_error() {
 }
 
 #[test]
+fn names_under_localhost_are_hidden_unless_the_file_names_an_outer_address() {
+    let rows = [
+        ("a.localhost", "", true),
+        ("a.localhost", "https = 8443", true),
+        ("a.localhost", "http = '127.0.0.1:8080'", true),
+        ("a.localhost", "https = '*:443'", false),
+        ("a.localhost", "http = '10.0.0.5:80'", false),
+        ("a.test", "", false),
+    ];
+    for (domain, keys, is_hidden) in rows {
+        let text = format!("{WEB}domains = '{domain}'\n[ingress]\n{keys}");
+        let shape = checked_with_hosts(&text).unwrap().shape;
+        let ingress = shape.run_settings().ingress.as_ref().unwrap();
+        assert_eq!(ingress.hides_localhost, is_hidden, "{text}");
+    }
+}
+
+#[test]
 fn trusted_proxies_are_addresses_or_networks() {
     let read = ingress("[ingress]\ntrusted_proxies = ['10.1.2.3/8', ' 192.0.2.1 ', 'fd00::1']");
     assert_eq!(read.unwrap().trusted_proxies, ["10.0.0.0/8", "192.0.2.1/32", "fd00::1/128"]);

@@ -12,6 +12,8 @@ use crate::{
 
 /// The most ports that a node can have.
 const PORTS_MAX: usize = 64;
+/// Compose publishes on every interface, where strangers would reach a database with its development password.
+const ADDRESS: &str = "127.0.0.1";
 const SYNTAX: &str =
     "invalid port; write `[[ADDRESS:]HOST_PORT:]PORT[/udp]`, with numbers from 1 to 65535";
 
@@ -82,7 +84,7 @@ fn read(service: &Node) -> Vec<(&Node, Port)> {
         for port in port.and_then(|port| expand(port, item, room)).unwrap_or_default() {
             match ports.iter_mut().find(|(_, known)| known.overlaps(&port)) {
                 Some((_, known)) if known.address == port.address => {}
-                Some((_, known)) => known.address = Template::default(),
+                Some((_, known)) => known.address = Template::literal("*"),
                 None => ports.push((item, port)),
             }
         }
@@ -93,7 +95,10 @@ fn read(service: &Node) -> Vec<(&Node, Port)> {
 impl Port {
     /// True for the same port twice, or for one each on all IPv4 and on all IPv6 addresses.
     fn overlaps(&self, other: &Self) -> bool {
-        let is_everywhere = |port: &Self| matches!(&*port.address(), "*" | "0.0.0.0" | "[::]");
+        let is_everywhere = |port: &Self| {
+            port.address == Template::default()
+                || matches!(&*port.address(), "*" | "0.0.0.0" | "[::]")
+        };
         (&self.host, &self.target, &self.protocol) == (&other.host, &other.target, &other.protocol)
             && (self.address == other.address || (is_everywhere(self) && is_everywhere(other)))
     }
@@ -107,12 +112,12 @@ impl Port {
         names::valid(self.name.as_ref().unwrap_or(&known))
     }
 
-    /// The address, or `*` if the port is published on all interfaces.
+    /// The address that Compose names, or else the loopback.
     fn address(&self) -> String {
         let mut address = self.address.clone();
-        address.default_to(|_| "*".to_owned());
+        address.default_to(|_| ADDRESS.to_owned());
         match address.written() {
-            text if text.is_empty() => "*".to_owned(),
+            text if text.is_empty() => ADDRESS.to_owned(),
             text if address.value().contains(':') && !address.value().starts_with('[') => {
                 format!("[{text}]")
             }

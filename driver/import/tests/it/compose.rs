@@ -32,8 +32,8 @@ fn ports_and_replicas_are_converted() {
         (
             "ports: [80, '8443:443', '127.0.0.1:53:53/udp']",
             &[
-                r#"http = "*:auto:80""#,
-                r#"https = "*:${PORT_8443:-8443}:443""#,
+                r#"http = "127.0.0.1:auto:80""#,
+                r#"https = "127.0.0.1:${PORT_8443:-8443}:443""#,
                 r#"udp53 = "127.0.0.1:${PORT_53:-53}:53/udp""#,
             ],
             &[],
@@ -41,8 +41,8 @@ fn ports_and_replicas_are_converted() {
         (
             "ports: ['7000-7001:8000-8001', '::1:6000:6000']",
             &[
-                r#""*:${PORT_7000:-7000}:8000""#,
-                r#""*:${PORT_7001:-7001}:8001""#,
+                r#""127.0.0.1:${PORT_7000:-7000}:8000""#,
+                r#""127.0.0.1:${PORT_7001:-7001}:8001""#,
                 r#""[::1]:${PORT_6000:-6000}:6000""#,
             ],
             &[],
@@ -56,14 +56,14 @@ fn ports_and_replicas_are_converted() {
             "ports: ['${BIND}:3306', '${U}:82', '${H:-}:83:83']",
             &[
                 r#""127.0.0.1:${PORT_13306:-13306}:3306""#,
-                "*:${U:-82}:82",
-                "${H:-*}:${PORT_83:-83}:83",
+                "127.0.0.1:${U:-82}:82",
+                "${H:-127.0.0.1}:${PORT_83:-83}:83",
             ],
             &["ports[0]: BIND cannot stay a variable", "ports[1]: U is empty"],
         ),
         (
             "ports: ['10000-20000:10000-20000/udp', 1/sctp, '90-99:90']",
-            &[r#""*:auto:90""#],
+            &[r#""127.0.0.1:auto:90""#],
             &["at most 64 ports", "only TCP and UDP", "host range is not imported"],
         ),
         (
@@ -71,7 +71,7 @@ fn ports_and_replicas_are_converted() {
             &[
                 "count = 3",
                 "ports = { http = 80 }",
-                "[service.web]\nlisten = \"*:${PORT_8080:-8080}\"",
+                "[service.web]\nlisten = \"127.0.0.1:${PORT_8080:-8080}\"",
             ],
             &[],
         ),
@@ -80,7 +80,7 @@ fn ports_and_replicas_are_converted() {
             &[
                 "count = \"${N:-2}\"",
                 "[service.web-https]\ngroup = \"web\"\nport = \"https\"",
-                "*:auto:53/udp",
+                "127.0.0.1:auto:53/udp",
             ],
             &["replicas cannot share a UDP port"],
         ),

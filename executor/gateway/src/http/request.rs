@@ -91,6 +91,8 @@ async fn route(
     let is_tls = client.port.is_tls();
     let host = host_name(authority.as_ref());
     let target = routes.find(&host, path).filter(|target| target.tls_port.is_some() || !is_tls);
+    // Any machine can put a name under `localhost` into its `Host` header.
+    let target = target.filter(|target| !target.is_hidden || client.ip.is_loopback());
     let trusted = target.map_or(&routes.trusted[..], |target| &target.trusted);
     let origin = Origin::of(client.ip, is_tls, request.headers(), trusted);
     let visit = Visit::new(client, origin.ip, target, &request, authority.as_ref());

@@ -26,6 +26,8 @@ pub(super) struct Target {
     pub(super) certified_until: Timestamp,
     /// True if it was served over HTTP, and still is until its first certificate.
     pub(super) is_still_plain: bool,
+    /// True if only clients on this machine may see it.
+    pub(super) is_hidden: bool,
     pub(super) redirect_to: Option<String>,
     pub(super) options: Arc<Options>,
     /// The proxies that its run believes.
@@ -77,6 +79,7 @@ impl Routes {
             let target = Target {
                 certified_until: ingress.certified_until(main),
                 is_still_plain: ingress.still_plain.contains(main),
+                is_hidden: ingress.hides_localhost && HttpRoute::is_local(&rule.domain),
                 path: rule.path.clone(),
                 service,
                 tls_port: rule.has_tls.then_some(ingress.https.port()),
@@ -184,6 +187,7 @@ mod tests {
                     tls_port: None,
                     certified_until: super::Timestamp::ZERO,
                     is_still_plain: false,
+                    is_hidden: false,
                     redirect_to: None,
                     options: Arc::default(),
                     trusted: Arc::default(),

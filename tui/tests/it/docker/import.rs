@@ -125,7 +125,7 @@ fn settings(id: &str) -> BTreeMap<String, Value> {
     set("Mounts", mounts.map(mount).collect());
     let port = |(port, bound): (&String, &Value)| {
         let fixed = (!port.starts_with("900")).then_some(&bound[0]["HostPort"]);
-        json!([port, bound[0]["HostIp"], fixed])
+        json!([port, fixed])
     };
     set("Ports", entries(&found["NetworkSettings"]["Ports"]).map(port).collect());
     let network = |(_, attached): (&String, &Value)| {
@@ -200,5 +200,9 @@ fn imported_containers_match_those_of_docker_compose() {
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+
+    // Unlike Compose, an import publishes its ports only on this machine.
+    let published = output(Command::new("docker").args(["port", &fleet.node("web-0").id]));
+    assert!(published.contains("127.0.0.1:") && !published.contains("0.0.0.0"), "{published}");
     assert_eq!(look_around(&fleet.node("web-0").id), seen);
 }

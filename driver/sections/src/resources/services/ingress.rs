@@ -35,7 +35,11 @@ pub fn read(
     let (table, default) = (declared.root.sub("ingress", &keys::INGRESS, out), Ingress::default());
     let http = address(&table, "http", "*", out).unwrap_or(default.http);
     let https = address(&table, "https", "*", out).unwrap_or(default.https);
+    let mut names =
+        services().filter_map(|(_, service)| service.http.as_ref()).flat_map(HttpRoute::names);
+    let has_local_name = names.any(|name| HttpRoute::is_local(name));
     let ingress = Ingress {
+        hides_localhost: has_local_name && !is_for_other_machines(declared, &table),
         hosts: hosts(declared, &table, out),
         http,
         https,
@@ -67,6 +71,17 @@ pub fn read(
         out.push(Diagnostic::new(span_of(&table, key), message).hint(hint));
     }
     Some(ingress)
+}
+
+/// True if the file puts the gateway on a server, or names an address of it other than the loopback.
+fn is_for_other_machines(declared: &Declarations<'_, '_>, table: &Section<'_>) -> bool {
+    let quiet = &mut Report::default();
+    let has_server = table.raw("hosts").is_some()
+        || declared.root.sub_free("driver", "", quiet).raw("host").is_some();
+
+    let mut named =
+        ["http", "https"].into_iter().filter_map(|key| address(table, key, "localhost", quiet));
+    has_server || named.any(|named| !named.ip().is_loopback())
 }
 
 fn hosts(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) -> Vec<Location> {

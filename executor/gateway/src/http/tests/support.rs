@@ -204,6 +204,7 @@ pub(super) fn entry(nodes: &[&Node], options: Options) -> Entry {
         options: BTreeMap::from([("web".to_owned(), options)]),
         trusted_proxies: Vec::new(),
         trusted_headers: Vec::new(),
+        hides_localhost: false,
         // Clients use plain HTTP, but are redirected only to a domain that has one.
         certificates: BTreeMap::from([("a.test".to_owned(), Pem::default())]),
         challenges: BTreeMap::new(),

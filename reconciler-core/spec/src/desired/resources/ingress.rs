@@ -110,6 +110,9 @@ pub struct Ingress {
     /// True if a firewall keeps strangers away from the ports of the nodes.
     #[serde(skip_serializing_if = "is_default")]
     pub firewall: bool,
+    /// True if the names under `localhost` are served only to clients on the gateway's machine.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hides_localhost: bool,
 }
 
 /// An account at a certificate authority.
@@ -221,13 +224,23 @@ impl Default for Ingress {
             trusted_proxies: Vec::new(),
             trusted_headers: Vec::new(),
             firewall: false,
+            hides_localhost: false,
         }
     }
 }
 
 impl Ingress {
     pub(crate) fn keys(&self) -> impl Iterator<Item = (String, String)> {
-        let Self { hosts, http, https, acme, trusted_proxies, trusted_headers, firewall } = self;
+        let Self {
+            hosts,
+            http,
+            https,
+            acme,
+            trusted_proxies,
+            trusted_headers,
+            firewall,
+            hides_localhost,
+        } = self;
         let Acme { email, directory, ca, profile } = acme;
         let list = |values: &[String]| (!values.is_empty()).then(|| format!("{values:?}"));
         let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
@@ -246,6 +259,7 @@ impl Ingress {
             ("acme.profile", text(profile)),
             ("trusted_proxies", list(trusted_proxies)),
             ("trusted_headers", list(trusted_headers)),
+            ("localhost", hides_localhost.then(|| "this machine only".into())),
             ("firewall", firewall.then(|| "true".into())),
         ];
         keys.into_iter().filter_map(|(key, value)| Some((format!("ingress.{key}"), value?)))

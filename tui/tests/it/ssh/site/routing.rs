@@ -160,6 +160,27 @@ fn streams_pass_and_unclear_requests_are_refused() {
 }
 
 #[test]
+fn a_name_under_localhost_is_for_this_machine_only() {
+    let Some(rig) = Rig::start(1) else { return };
+    let site =
+        app("web", 1, "") + "[service.web]\ndomains = ['a.localhost', 'a.test']\ntls = false\n";
+    let world = world(&rig, &site);
+    let status = |from, name: &str, address: &str| {
+        let curl = format!("curl -so /dev/null -w '%{{http_code}}' -H 'Host: {name}' {address}");
+        sh(&rig, from, &curl)
+    };
+
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(status(None, "a.localhost", "127.0.0.1"), "200");
+    assert_eq!(status(Some(1), "a.localhost", "10.77.0.1"), "404");
+    assert_eq!(status(Some(1), "a.test", "10.77.0.1"), "200");
+
+    write(&world, &(site + "[ingress]\nhttp = '*:80'\n"));
+    world.expect(0, &["up", "--yes"]);
+    until_true("it is open", || status(Some(1), "a.localhost", "10.77.0.1") == "200");
+}
+
+#[test]
 fn runs_share_the_ports_but_not_a_domain() {
     let Some(rig) = Rig::start(0) else { return };
     let body = |group: &str, name: &str| {
