@@ -232,7 +232,6 @@ impl<'a> Layout<'a> {
             front_page: self.front_page(name, spec, http),
             awaits_assets: awaits_assets(observed, desired, group, http),
             only_with_assets: only_with_assets(observed, desired, group),
-            stream_drain_ms: Some(spec.drain.get()),
             ..Lineup::default()
         };
         for node in self.nodes(group).filter(|node| node.stage.is_ready()) {

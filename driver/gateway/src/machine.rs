@@ -7,6 +7,7 @@ use executor_plugin::{
     Gateways, Provider,
     permit::{Permit, Revoked},
 };
+use executor_proxy::parts::DrainLimits;
 pub(crate) use reconciler_core::observed::gateways::Machine;
 use reconciler_core::{
     desired::{self, NodeSpec},
@@ -157,9 +158,12 @@ impl Client {
     }
 
     /// Waits for the connections to a node that has left the table.
-    pub(crate) async fn drain(&self, attempt: Uuid, limit: Duration) -> Result<Reply, CallError> {
-        let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-        self.send(None, Request::Drain { member: self.member(), attempt, limit_ms }).await
+    pub(crate) async fn drain(
+        &self,
+        attempt: Uuid,
+        limits: DrainLimits,
+    ) -> Result<Reply, CallError> {
+        self.send(None, Request::Drain { member: self.member(), attempt, limits }).await
     }
 
     pub(crate) async fn check(&self, ingress: Ingress) -> Result<Reply, CallError> {
@@ -176,8 +180,8 @@ impl Client {
 
     async fn send(&self, permit: Option<&Permit>, request: Request) -> Result<Reply, CallError> {
         let mut limit = REQUEST_MAX;
-        if let Request::Drain { limit_ms, .. } = request {
-            limit += Duration::from_millis(limit_ms);
+        if let Request::Drain { limits, .. } = request {
+            limit += limits.longest();
         }
         let reply = tokio::time::timeout(limit, self.exchange(permit, &request)).await;
         reply.unwrap_or(Err(CallError::Silent))

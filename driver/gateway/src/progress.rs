@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use driver_work::Wake;
 use executor_gateway::protocol::Reply;
 use executor_plugin::BoxFuture;
-use executor_proxy::service::OtherProxies;
+use executor_proxy::{parts::DrainLimits, service::OtherProxies};
 use futures_util::future::join_all;
 use reconciler_core::{
     desired::NodeSpec,
@@ -96,16 +96,16 @@ impl Waiter {
     }
 
     /// Returns the connections from `machine` to `attempt` that are still in use.
-    async fn drain_at(&self, machine: &Machine, attempt: Uuid, limit: Duration) -> usize {
+    async fn drain_at(&self, machine: &Machine, attempt: Uuid, limits: DrainLimits) -> usize {
         if self.is_failing(machine) {
             tracing::debug!("not draining at {machine}, whose gateway does not answer");
             return 0;
         }
         let drain = async {
             self.until_current(machine).await;
-            self.client(machine).drain(attempt, limit).await
+            self.client(machine).drain(attempt, limits).await
         };
-        match timeout(limit + SETTLE_MAX / 2, drain).await {
+        match timeout(limits.longest() + SETTLE_MAX / 2, drain).await {
             Ok(Ok(Reply::Drained(left))) => left,
             other => {
                 tracing::debug!(?other, "the gateway on {machine} has not confirmed a drain");
@@ -138,11 +138,11 @@ impl OtherProxies for Waiter {
         })
     }
 
-    fn drain(&self, attempt: Uuid, limit: Duration) -> BoxFuture<'static, usize> {
+    fn drain(&self, attempt: Uuid, limits: DrainLimits) -> BoxFuture<'static, usize> {
         let waiter = self.clone();
         Box::pin(async move {
             let callers = waiter.machines(|needs| !needs.pools.is_empty());
-            let drains = callers.iter().map(|machine| waiter.drain_at(machine, attempt, limit));
+            let drains = callers.iter().map(|machine| waiter.drain_at(machine, attempt, limits));
             join_all(drains).await.into_iter().sum()
         })
     }

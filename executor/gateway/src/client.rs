@@ -48,8 +48,8 @@ pub async fn send_encoded(root: &Path, request: &str) -> io::Result<String> {
 /// Sends `request` to the gateway below Levelhead's directory `root`.
 pub async fn send(root: &Path, request: &Request) -> io::Result<Reply> {
     let dir = running::directory(root)?;
-    let limit = if let Request::Drain { limit_ms, .. } = request {
-        REPLY_TIMEOUT + Duration::from_millis(*limit_ms)
+    let limit = if let Request::Drain { limits, .. } = request {
+        REPLY_TIMEOUT + limits.longest()
     } else if let Request::Report(_) = request {
         FROZEN_AFTER
     } else {

@@ -12,7 +12,7 @@ use std::{
 
 use executor_proxy::{
     gateway_status::Counts,
-    parts::{Route, Table},
+    parts::{DrainLimits, Route, Table},
 };
 use reconciler_model::{
     id::{Fence, GroupId, PlanHash, RevisionDigest, Uuid},
@@ -93,8 +93,6 @@ pub struct Lineup {
     pub revisions: BTreeMap<Uuid, RevisionDigest>,
     /// The attempts that have left the table to be stopped.
     pub stopping: BTreeSet<Uuid>,
-    /// How long a drain waits for endless streams, such as a WebSocket.
-    pub stream_drain_ms: Option<u64>,
 }
 
 /// A `GET` as a node sees it.
@@ -201,11 +199,12 @@ pub enum Request {
     Report(Member),
     /// Counts the open connections and requests of these services.
     Load(Member, Vec<String>),
-    /// Replies when no connection to a node that left the pools is in use, or `limit_ms` after it left.
+    /// Replies when no connection to a node that left the pools is in use, or at its limit.
     Drain {
         member: Member,
         attempt: Uuid,
-        limit_ms: u64,
+        #[serde(flatten)]
+        limits: DrainLimits,
     },
     /// Tells whether a run could have this ingress, and changes nothing.
     Check(Uuid, Box<Ingress>),

@@ -147,12 +147,12 @@ impl Server {
             Request::Load(member, services) => Reply::Load(
                 self.shared.share(&member).map_or(0, |share| share.take_load(&services)),
             ),
-            Request::Drain { member, attempt, limit_ms } => {
+            Request::Drain { member, attempt, limits } => {
                 drop(state);
                 let Some(share) = self.shared.share(&member) else {
                     return stream.write_all(&serde_json::to_vec(&Reply::Absent)?).await;
                 };
-                Reply::Drained(share.drained(attempt, Duration::from_millis(limit_ms)).await)
+                Reply::Drained(share.drained(attempt, limits).await)
             }
             Request::Check(run, ingress) => {
                 state.check(run, &ingress).map_or(Reply::Done, Reply::Refused)

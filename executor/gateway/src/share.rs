@@ -1,10 +1,10 @@
 //! One entry in the form that carries traffic. Pools, peers and counters pass on to the next one.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use executor_proxy::{
     gateway_status::Counts,
-    parts::{Node, Pool, Route, Table, Way, log},
+    parts::{DrainLimits, Node, Pool, Route, Table, Way, log},
 };
 use reconciler_model::{
     id::{GroupId, Uuid},
@@ -227,10 +227,10 @@ impl Share {
 
     /// Waits for the connections to `attempt`, and for the assets of the pages that it has served.
     /// Returns the number of connections that are still in use.
-    pub(crate) async fn drained(&self, attempt: Uuid, limit: Duration) -> usize {
+    pub(crate) async fn drained(&self, attempt: Uuid, limits: DrainLimits) -> usize {
         // The other half is left for the downloads of those assets.
-        let latest = Instant::now() + limit / 2;
-        let left = self.unused(attempt, limit).await;
+        let latest = Instant::now() + limits.of_streams() / 2;
+        let left = self.unused(attempt, limits).await;
         let last_page =
             self.services.values().filter_map(|service| service.revisions.last_old_answer()).max();
         let needs = self
@@ -239,14 +239,13 @@ impl Share {
             .filter_map(|service| service.revisions.needed_until(attempt, last_page));
         let Some(until) = needs.max() else { return left };
         sleep_until(until.min(latest)).await;
-        self.unused(attempt, limit).await
+        self.unused(attempt, limits).await
     }
 
-    async fn unused(&self, attempt: Uuid, limit: Duration) -> usize {
+    async fn unused(&self, attempt: Uuid, limits: DrainLimits) -> usize {
         let mut left = 0;
         for service in self.services.values() {
-            let of_streams = service.revisions.stream_drain().unwrap_or(limit);
-            left += service.pool.drained_with(Some(attempt), limit, of_streams).await;
+            left += service.pool.drained(Some(attempt), limits).await;
         }
         left
     }

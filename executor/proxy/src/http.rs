@@ -95,6 +95,12 @@ impl Exchange {
         self.mode != Mode::Opaque && (has_start_line || !self.unanswered.is_empty())
     }
 
+    /// True if a request waits for its response, or for the rest of a body whose length is known.
+    pub(super) fn has_finite_request(&self) -> bool {
+        let is_finite = matches!(self.response.part, Part::Head | Part::Body(_));
+        self.mode == Mode::Http && !self.unanswered.is_empty() && is_finite
+    }
+
     pub(super) fn client_sent(&mut self, bytes: &[u8]) {
         if matches!(self.mode, Mode::Unused | Mode::Http) {
             let followed = self.request.follow(bytes, false, &mut self.unanswered);

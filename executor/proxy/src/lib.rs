@@ -46,7 +46,7 @@ pub mod parts {
         listeners::{ACCEPT_PAUSE, bind, keep_alive},
         log::log,
         pool::{Hold, Node, Pool},
-        protocol::{Route, Table},
+        protocol::{DrainLimits, Route, Table},
         session::{reset_on_close, run as run_session},
         upstream::{Stream, Upstream, Way},
     };

@@ -24,7 +24,7 @@ use tokio::{
 use super::{
     listeners::keep_alive,
     log::log,
-    protocol::{Route, Table},
+    protocol::{DrainLimits, Route, Table},
     upstream::{Upstream, Way, proxy_header},
 };
 
@@ -64,6 +64,8 @@ pub struct Node {
 pub struct Hold {
     pub node: Arc<Node>,
     is_active: bool,
+    is_stream: bool,
+    /// Its clone of the node's `streams`, while it is an active stream.
     stream: Option<Arc<()>>,
 }
 
@@ -194,25 +196,15 @@ impl Pool {
     }
 
     /// Waits until the retired nodes of `attempt`, or all of them, have no active connection or
-    /// have been retired for `limit`. Returns the number of connections that are still active.
-    pub async fn drained(&self, attempt: Option<Uuid>, limit: Duration) -> usize {
-        self.drained_with(attempt, limit, limit).await
-    }
-
-    /// Likewise, but streams alone keep a node only for `stream_limit`.
-    pub async fn drained_with(
-        &self,
-        attempt: Option<Uuid>,
-        limit: Duration,
-        stream_limit: Duration,
-    ) -> usize {
+    /// have reached `limits`. Returns the number of connections that are still active.
+    pub async fn drained(&self, attempt: Option<Uuid>, limits: DrainLimits) -> usize {
         let mut nodes: Vec<_> = locked(&self.0).retired.iter().filter_map(Weak::upgrade).collect();
         nodes.retain(|node| attempt.is_none_or(|attempt| attempt == node.route.attempt));
         let mut left = 0;
         for node in nodes {
             let open = || node.holds.load(Ordering::SeqCst);
             let has_only_streams = || open() < Arc::strong_count(&node.streams);
-            let limit = || if has_only_streams() { stream_limit.min(limit) } else { limit };
+            let limit = || if has_only_streams() { limits.of_streams() } else { limits.longest() };
             while open() > 0 && node.retired_at.get().is_some_and(|at| at.elapsed() < limit()) {
                 sleep(DRAIN_POLL).await;
             }
@@ -387,22 +379,26 @@ impl Node {
 impl Hold {
     /// An active claim on `node`.
     pub fn of(node: Arc<Node>) -> Self {
-        let mut hold = Self { node, is_active: false, stream: None };
+        let mut hold = Self { node, is_active: false, is_stream: false, stream: None };
         hold.set_active(true);
         hold
     }
 
     /// Marks a connection that may never end by itself, such as a WebSocket.
     pub fn set_stream(&mut self) {
-        self.stream = Some(Arc::clone(&self.node.streams));
+        self.is_stream = true;
+        self.set_active(self.is_active);
     }
 
     pub(super) fn set_active(&mut self, is_active: bool) {
+        // The streams must never outnumber their holds, or a request would be taken for one of them.
+        self.stream = None;
         match (std::mem::replace(&mut self.is_active, is_active), is_active) {
             (false, true) => self.node.holds.fetch_add(1, Ordering::SeqCst),
             (true, false) => self.node.holds.fetch_sub(1, Ordering::SeqCst),
             (true, true) | (false, false) => 0,
         };
+        self.stream = (is_active && self.is_stream).then(|| Arc::clone(&self.node.streams));
     }
 }
 

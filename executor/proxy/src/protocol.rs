@@ -6,9 +6,14 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
+    time::Duration,
 };
 
-use reconciler_model::id::{Fence, Uuid};
+use reconciler_model::{
+    desired::ServiceSpec,
+    id::{Fence, Uuid},
+    time::Millis,
+};
 use serde::{Deserialize, Serialize};
 
 /// The nodes that get new connections.
@@ -46,6 +51,44 @@ pub struct Route {
     /// For a gateway: the other host on which the address is valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<String>,
+}
+
+/// How long after a node has left the table its connections are waited for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainLimits {
+    /// For every connection, including those that may never end by themselves.
+    pub limit_ms: u64,
+    /// For an HTTP request that is still being answered, if that is longer.
+    #[serde(default)]
+    pub request_limit_ms: u64,
+}
+
+impl DrainLimits {
+    pub fn of(service: &ServiceSpec) -> Self {
+        Self { limit_ms: service.drain.get(), request_limit_ms: service.drain_limit().get() }
+    }
+
+    /// The same limit for requests as for streams.
+    pub const fn uniform(limit: Millis) -> Self {
+        Self { limit_ms: limit.get(), request_limit_ms: 0 }
+    }
+
+    /// The longer limit of each kind.
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        Self {
+            limit_ms: self.limit_ms.max(other.limit_ms),
+            request_limit_ms: self.request_limit_ms.max(other.request_limit_ms),
+        }
+    }
+
+    pub const fn of_streams(self) -> Duration {
+        Duration::from_millis(self.limit_ms)
+    }
+
+    pub fn longest(self) -> Duration {
+        Duration::from_millis(self.limit_ms.max(self.request_limit_ms))
+    }
 }
 
 /// The ready nodes, for the DNS server. All names are in lower case.
@@ -116,9 +159,13 @@ pub(crate) enum Command {
     Listen(SocketAddr),
     /// Also listens on this address of the machine, with the same port.
     Expose(IpAddr),
-    /// Replies when the connections to a node that left the table have ended, or `limit_ms` after
-    /// it left. `None` stands for all such nodes.
-    Drain { attempt: Option<Uuid>, limit_ms: u64 },
+    /// Replies when the connections to a node that left the table have ended, or at their limit.
+    /// `None` stands for all such nodes.
+    Drain {
+        attempt: Option<Uuid>,
+        #[serde(flatten)]
+        limits: DrainLimits,
+    },
     /// Answers DNS queries on this address in place of the previous one.
     ServeDns(SocketAddr),
     /// Exits.

@@ -118,8 +118,8 @@ impl Server {
             | Command::Drain { .. }
             | Command::Stop => self.state.lock().await.apply(request, &self.pool).await,
         };
-        if let (Command::Drain { attempt, limit_ms }, Reply::Done) = (command, reply) {
-            let left = self.pool.drained(attempt, Duration::from_millis(limit_ms)).await;
+        if let (Command::Drain { attempt, limits }, Reply::Done) = (command, reply) {
+            let left = self.pool.drained(attempt, limits).await;
             if counts && left > 0 {
                 reply = Reply::CutOff(left);
             }

@@ -132,7 +132,16 @@ impl Session {
                 return end;
             }
         }
+
+        // The response to a request with `Connection: close` is not followed, but its first byte shows.
+        let is_unanswered = self.client_spoke_last && self.exchange.awaits_response();
+        let has_request = is_unanswered || self.exchange.has_finite_request();
         loop {
+            // Its response may switch to another protocol.
+            if !has_request || !self.exchange.is_http() {
+                hold.set_stream();
+            }
+
             let before = self.chunks;
             let relayed = poll_fn(|cx| self.poll(cx, &mut stream, &node, since));
             let ended = timeout(IDLE_AFTER, relayed).await.ok();

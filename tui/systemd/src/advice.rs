@@ -106,7 +106,7 @@ fn stop_time(shape: &ClusterShape, local: &[ProviderName], parallelism: u32) -> 
         let hooks = [HookPoint::PreStop, HookPoint::PostStop].map(|at| group.policy.hooks.at(at));
         let hooks: u64 = hooks.into_iter().flatten().map(|hook| hook.timeout.get()).sum();
         let drains = shape.services().filter(|(_, service)| service.group == group.group);
-        let drain = drains.map(|(_, service)| service.drain_limit().get()).max().unwrap_or(0);
+        let drain = drains.map(|(_, service)| service.drain.get()).max().unwrap_or(0);
         let count = if local.contains(&group.spec.provider) { group.count } else { 0 };
         let rounds = u64::from(count.div_ceil(parallelism.max(1)));
         rounds * (drain + hooks + group.policy.stop_grace.get())

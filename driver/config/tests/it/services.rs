@@ -109,6 +109,17 @@ fn a_served_group_is_probed_on_its_port_and_keeps_its_revision() {
 }
 
 #[test]
+fn a_request_gets_five_minutes_to_drain_unless_the_file_sets_a_limit() {
+    let rows = [("", (10, 300)), ("drain = '10s'", (10, 10)), ("drain = '20m'", (1_200, 1_200))];
+    for (line, seconds) in rows {
+        let loaded = checked(&file(2, &format!("{PORTS}[service.web]\n{line}"))).unwrap();
+        let (_, service) = loaded.shape.services().next().unwrap();
+        let limits = (service.drain.get() / 1_000, service.drain_limit().get() / 1_000);
+        assert_eq!(limits, seconds, "{line}");
+    }
+}
+
+#[test]
 fn each_mistake_gets_one_error() {
     let rows = [
         ("[service.wbe]", "there is no group `wbe`"),

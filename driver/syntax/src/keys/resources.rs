@@ -14,7 +14,7 @@ tables! {
         /// A port on 127.0.0.1, `IP:PORT` or `*:PORT`. Default: a free port.
         #[sample(Visible, "service.web.listen = 7002")]
         listen("0.1.1", Narrowed, Restored, ALL): PORT,
-        /// How long a node's connections may take to end before it is stopped. Default: 10s.
+        /// How long a node's connections may take to end before it is stopped. Default: 10s, and 5m for an HTTP request.
         drain("0.1.1", Plain, Restored, PROXY): Duration,
         /// Closes a connection that is silent for this long. Default: no limit.
         idle_timeout("0.1.2", Plain, Restored, PROXY): Duration,

@@ -336,10 +336,6 @@ impl Revisions {
             .max()
     }
 
-    pub(crate) fn stream_drain(&self) -> Option<Duration> {
-        locked(&self.0).lineup.stream_drain_ms.map(Duration::from_millis)
-    }
-
     /// The time until which visitors may need `attempt` for the assets of their pages. Another service may
     /// have served the `last_page`.
     pub(crate) fn needed_until(

@@ -35,9 +35,12 @@ pub(super) struct Proxy {
 impl Proxy {
     /// Sends a request. Returns `None` if the proxy is not running.
     pub(super) async fn request(&self, request: &Request) -> io::Result<Option<Reply>> {
-        let extra =
-            if let Command::Drain { limit_ms, .. } = request.command { limit_ms } else { 0 };
-        let limit = REPLY_TIMEOUT + Duration::from_millis(extra);
+        let extra = if let Command::Drain { limits, .. } = request.command {
+            limits.longest()
+        } else {
+            Duration::ZERO
+        };
+        let limit = REPLY_TIMEOUT + extra;
         client::with_retries(limit, || self.exchange(request)).await
     }
 

@@ -14,7 +14,7 @@ use reconciler_model::{
 };
 
 use super::{control::Proxy, routes::Services};
-use crate::protocol::{Command, Reply, Request};
+use crate::protocol::{Command, DrainLimits, Reply, Request};
 
 /// The file with the port that was picked for the service. It stays when the service is removed.
 const PORT_FILE: &str = "port";
@@ -87,8 +87,9 @@ impl ResourceHandler for Services {
             let drain = call.record.spec.as_service().map_or(0, |spec| spec.drain.get());
             let left = call.deadline.saturating_duration_since(Instant::now());
             let limit_ms = drain.min(left.as_secs().saturating_mul(1_000) / 2);
+            let limits = DrainLimits { limit_ms, ..DrainLimits::default() };
             let stopped = async {
-                self.send(name, Command::Drain { attempt: None, limit_ms }).await?;
+                self.send(name, Command::Drain { attempt: None, limits }).await?;
                 self.send(name, Command::Stop).await
             };
             self.proxy(name).stopped(&stopped.await)

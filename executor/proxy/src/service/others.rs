@@ -3,7 +3,6 @@
 use std::{
     net::{Ipv4Addr, SocketAddr},
     sync::Arc,
-    time::Duration,
 };
 
 use executor_plugin::BoxFuture;
@@ -19,15 +18,16 @@ use super::{
     addresses::addresses_in,
     routes::{Services, View},
 };
+use crate::protocol::DrainLimits;
 
 /// Proxies that send traffic to the same nodes.
 pub trait OtherProxies: Send + Sync {
     /// Waits, for a few seconds at most, until those on the host of `spec` have the current tables.
     fn settle<'a>(&'a self, spec: &'a NodeSpec) -> BoxFuture<'a, ()>;
 
-    /// Delivers the current tables, and waits for about `limit` at most until no connection to
+    /// Delivers the current tables, and waits within about `limits` until no connection to
     /// `attempt` is in use. Returns the number of those that still are.
-    fn drain(&self, attempt: Uuid, limit: Duration) -> BoxFuture<'static, usize>;
+    fn drain(&self, attempt: Uuid, limits: DrainLimits) -> BoxFuture<'static, usize>;
 
     /// The connections and requests that they carry or hold for `services`, apart from those that
     /// they pass to a service's own proxy.

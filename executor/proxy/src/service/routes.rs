@@ -18,7 +18,7 @@ use reconciler_model::{
     desired::{ClusterShape, ProbeCheck, ServiceSpec},
     effect::{CommandKind, Intent},
     id::{Fence, GroupId, LogicalNodeId, ProviderName, ResourceId, ResourceName, Uuid},
-    observed::{ClusterState, Endpoint, NodeRecord, Shared},
+    observed::{ClusterState, Endpoint, NodeRecord, NodeStage, Shared},
     resource::ResourceAction,
     routing::{connection_wait, serving},
 };
@@ -30,7 +30,7 @@ use super::{
     dns::{self, DnsServer},
     others::OtherProxies,
 };
-use crate::protocol::{Command, Reply, Request, Route, Table};
+use crate::protocol::{Command, DrainLimits, Reply, Request, Route, Table};
 
 /// The directory of the DNS server. No service has a name with a dot.
 pub(super) const DNS_DIR: &str = "dns.server";
@@ -147,6 +147,14 @@ impl View {
     }
 }
 
+/// A node that has failed may never answer its requests, and must not delay its own repair.
+pub(super) fn drain_limits(service: &ServiceSpec, node: Option<&NodeRecord>) -> DrainLimits {
+    if node.is_some_and(|node| matches!(node.stage, NodeStage::Failed { .. })) {
+        return DrainLimits::uniform(service.drain);
+    }
+    DrainLimits::of(service)
+}
+
 impl Services {
     /// Creates the services of a run, without any I/O. Each will get a directory in `dir`.
     pub fn new(dir: PathBuf, providers: BTreeMap<ProviderName, Arc<dyn Provider>>) -> Self {
@@ -228,19 +236,27 @@ impl Services {
     #[doc(hidden)]
     pub fn drain(&self, intent: &Intent) -> Option<BoxFuture<'static, ()>> {
         let view = self.view().filter(|_| intent.action.stops_workload())?;
-        let drain = |(name, groups): (&ResourceName, &BTreeSet<GroupId>)| {
-            let spec = view.service(name).filter(|_| groups.contains(&intent.slot.group))?;
-            let (attempt, limit_ms) = (Some(intent.attempt.uuid), spec.drain_limit().get());
-            Some((name.clone(), Command::Drain { attempt, limit_ms }))
-        };
-        let drains: Vec<_> = locked(&self.0.routed).iter().filter_map(drain).collect();
+        let record = view.observed.record(&intent.slot);
+        let node = record.and_then(|record| record.of_attempt(intent.attempt));
+
+        let mut drains = Vec::new();
+        let mut longest = DrainLimits::default();
+        for (name, groups) in locked(&self.0.routed).iter() {
+            if let Some(spec) = view.service(name)
+                && groups.contains(&intent.slot.group)
+            {
+                let limits = drain_limits(spec, node);
+                longest = longest.merged(limits);
+                let attempt = Some(intent.attempt.uuid);
+                drains.push((name.clone(), Command::Drain { attempt, limits }));
+            }
+        }
+
         let services = (!drains.is_empty()).then(|| self.clone())?;
-        let longest =
-            drains.iter().filter_map(|(name, _)| Some(view.service(name)?.drain_limit().get()));
-        let limit = Duration::from_millis(longest.max().unwrap_or(0));
-        let remote = self.0.remote_drain.get().map(|drain| drain(intent.attempt.uuid, limit));
+        let remote =
+            self.0.remote_drain.get().map(|drain| drain(intent.attempt.uuid, longest.longest()));
         let remote = remote.unwrap_or_else(|| Box::pin(async {}));
-        let others = self.0.others.get().map(|it| it.drain(intent.attempt.uuid, limit));
+        let others = self.0.others.get().map(|it| it.drain(intent.attempt.uuid, longest));
         let others = others.unwrap_or_else(|| Box::pin(async { 0 }));
         // A `pre_stop` hook has a drain of its own, after which connections may still end.
         let (slot, is_stop) =

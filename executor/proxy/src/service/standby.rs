@@ -27,11 +27,11 @@ use super::{
     dns,
     handler::cannot_listen,
     reach::Reach,
-    routes::{Services, View},
+    routes::{Services, View, drain_limits},
 };
 use crate::{
     daemon::SOCKET,
-    protocol::{Command, Reply},
+    protocol::{Command, DrainLimits, Reply},
 };
 
 /// How often the proxies are checked, and a failed start is retried.
@@ -182,9 +182,10 @@ impl StandbyServices {
                 continue;
             }
             let spec = listener.as_ref().and_then(|name| view.service(name));
-            let (services, limit_ms) = (self.services.clone(), spec.map_or(0, |it| it.drain.get()));
+            let limits = spec.map(|spec| DrainLimits::uniform(spec.drain)).unwrap_or_default();
+            let services = self.services.clone();
             self.removals.spawn_boxed(async move {
-                drop(send(&services, &listener, Command::Drain { attempt: None, limit_ms }).await);
+                drop(send(&services, &listener, Command::Drain { attempt: None, limits }).await);
                 let reply = send(&services, &listener, Command::Stop).await;
                 drop(proxy(&services, &listener).stopped(&reply));
                 listener
@@ -199,8 +200,9 @@ impl StandbyServices {
             let (name, Some(spec)) = (&record.id.name, record.spec.as_service()) else { continue };
             let slots = view.observed.group(&spec.group).into_iter().flat_map(|it| it.records());
             for node in slots.flat_map(|it| it.attempts()).filter(|it| it.is_stopping()) {
-                let (attempt, limit_ms) = (node.attempt.uuid, spec.drain.get());
-                let command = Command::Drain { attempt: Some(attempt), limit_ms };
+                let attempt = node.attempt.uuid;
+                let limits = drain_limits(spec, Some(node));
+                let command = Command::Drain { attempt: Some(attempt), limits };
                 commands.entry(attempt).or_default().push((name.clone(), command));
             }
         }

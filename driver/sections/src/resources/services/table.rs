@@ -127,7 +127,8 @@ fn check_max_errors(
     let update = group.table(&["policy", "update"]);
     let written = ["max_errors", "judge_for"].into_iter().find(|key| update.raw(key).is_some());
     if !is_judged && let Some(key) = written {
-        let message = format!("`{key}` has no effect, because no service of `{name}` has `domains`");
+        let message =
+            format!("`{key}` has no effect, because no service of `{name}` has `domains`");
         let hint = "give its service `domains`, set `max_errors` and list it in the `after` of a \
                     group that has them, or remove the key";
         out.warn(Diagnostic::new(span_of(&update, key), message).hint(hint));
@@ -164,6 +165,7 @@ fn read_service(
     };
     let mut spec = ServiceSpec::new(group.group.group.clone(), port(section, group, out)?);
     spec.listen = listen.unwrap_or(spec.listen);
+    spec.limit_requests = drain.as_ref().is_some_and(|drain| drain.value == ServiceSpec::DRAIN);
     spec.drain = drain.map_or(spec.drain, |drain| drain.value);
     spec.idle_timeout = idle_timeout.map(|limit| limit.value);
     http::read(section, file.base_dir, &mut spec, out);

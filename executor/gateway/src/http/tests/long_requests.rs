@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use executor_proxy::parts::DrainLimits;
 use http_body_util::BodyExt as _;
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
 use super::support::{DEADLINE, Node, Protocol, Site, entry, get, stream, text};
-use crate::protocol::{Lineup, Options};
+use crate::protocol::Options;
 
 const SWITCH: &[u8] =
     b"GET / HTTP/1.1\r\nHost: a.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n";
@@ -58,12 +59,9 @@ async fn drain_waits_longer_for_a_request_than_for_a_websocket() {
     let (sender, body) = stream();
     let slow =
         site.begin(Protocol::Http1, get("a.test/mirror").method("POST").body(body).unwrap()).await;
-    let mut empty = entry(&[], Options::default());
-    empty
-        .lineups
-        .insert("web".to_owned(), Lineup { stream_drain_ms: Some(0), ..Lineup::default() });
-    site.apply(&empty);
-    let drained = || site.share.drained(node.route.attempt, Duration::from_hours(1));
+    site.apply(&entry(&[], Options::default()));
+    let limits = DrainLimits { limit_ms: 0, request_limit_ms: 3_600_000 };
+    let drained = || site.share.drained(node.route.attempt, limits);
     assert!(timeout(Duration::from_millis(100), drained()).await.is_err());
     drop(sender);
     slow.collect().await.unwrap();

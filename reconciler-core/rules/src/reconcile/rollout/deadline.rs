@@ -44,7 +44,8 @@ pub(crate) fn decide(
             || state.cut_off() > 0
             || frozen_pages(group.observed, group.shape, &group.name).is_some()
             || group.traffic.as_deref().is_some_and(Traffic::lacks_gateway)
-            || is_blocked_by_orphan(group, state, wanted);
+            || is_blocked_by_orphan(group, state, wanted)
+            || is_draining(group, state, wanted);
         // A job may take any amount of time.
         wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))
     };
@@ -52,6 +53,17 @@ pub(crate) fn decide(
         return waits().then_some(RolloutChange::Wait);
     }
     (suspended && !waits()).then_some(RolloutChange::GoOn)
+}
+
+/// True if an old node may be finishing its requests. A visitor decides how long that takes.
+fn is_draining(group: &GroupContext<'_>, state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
+    if !group.shape.is_behind_service(&group.name) {
+        return false;
+    }
+
+    let attempts = state.unsettled_as(wanted).flat_map(|record| record.attempts());
+    let mut old = attempts.filter(|node| node.revision != wanted.revision);
+    old.any(|node| node.deletion.is_some() && node.may_run() && node.hold.is_none())
 }
 
 /// True if an orphan takes the room or the name that a node of the new revision needs.

@@ -23,6 +23,10 @@ pub struct ServiceSpec {
     pub listen: SocketAddr,
     /// How long a node's open connections may take to end before it is stopped.
     pub drain: Millis,
+    /// Limits HTTP requests to `drain` too, even if that is the default. Any other `drain` does so anyway.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub limit_requests: bool,
     /// How long a connection may be silent before it is closed. By default there is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<Millis>,
@@ -38,6 +42,8 @@ pub struct ServiceSpec {
 impl ServiceSpec {
     /// The default of [`Self::drain`].
     pub const DRAIN: Millis = Millis::from_secs(10);
+    /// How long an unanswered HTTP request may take, unless the file sets `drain`.
+    const REQUEST_DRAIN: Millis = Millis::from_secs(300);
 
     /// A service on a free loopback port.
     pub const fn new(group: GroupId, port: String) -> Self {
@@ -47,19 +53,18 @@ impl ServiceSpec {
             port,
             listen,
             drain: Self::DRAIN,
+            limit_requests: false,
             idle_timeout: None,
             proxy_protocol: false,
             http: None,
         }
     }
 
-    /// The longest drain. It lets a request use all of `response_timeout`, and a second for its answer.
+    /// The longest drain, which is that of an unanswered HTTP request.
     #[doc(hidden)]
     pub fn drain_limit(&self) -> Millis {
-        let timeout = self.http.as_ref().and_then(|http| http.options.response_timeout);
-        timeout.map_or(self.drain, |limit| {
-            Millis::new(limit.get().saturating_add(1_000)).max(self.drain)
-        })
+        let is_default = self.drain == Self::DRAIN && !self.limit_requests;
+        if is_default { Self::REQUEST_DRAIN } else { self.drain }
     }
 
     /// Its address, as a fixed port of the driver's machine.
@@ -70,12 +75,13 @@ impl ServiceSpec {
     }
 
     pub(super) fn keys(&self) -> Keys {
-        let Self { group, port, listen, drain, idle_timeout, proxy_protocol, http } = self;
+        let Self { group, port, listen, drain, limit_requests, idle_timeout, proxy_protocol, http } = self;
         let mut keys = vec![
             ("group", Some(text(group))),
             ("port", Some(text(port))),
             ("listen", Some(text(listen))),
             ("drain", Some(duration(*drain))),
+            ("drain.requests", limit_requests.then(|| duration(*drain))),
             ("idle_timeout", idle_timeout.map(duration)),
             ("proxy_protocol", flag(*proxy_protocol)),
         ];

@@ -111,3 +111,50 @@ fn a_release_that_never_listens_is_rolled_back_without_a_declared_probe() {
     assert_eq!(line(&mut connect(address_of(&world, "db")).unwrap()), "1\n");
     world.expect(0, DOWN);
 }
+
+/// Answers a `POST` once the file `answer` exists, and streams to a `PUT` for ever.
+const SLOW: &str = r#"
+import http.server, os, sys, time
+class Slow(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        open("asked", "w").close()
+        while not os.path.exists("answer"):
+            time.sleep(0.05)
+        self.wfile.write(b"HTTP/1.0 200 Done\r\n\r\n")
+    def do_PUT(self):
+        self.wfile.write(b"HTTP/1.0 200 Stream\r\n\r\n")
+        while True:
+            self.wfile.write(b"event\n")
+            time.sleep(0.1)
+http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Slow).serve_forever()
+"#;
+
+#[test]
+fn a_request_outlasts_the_drain_of_a_stream_and_the_progress_deadline() {
+    let file = |version: u32| {
+        format!(
+            "[group.web]\nboot.command = ['python3', '-c', '''{SLOW}''', '{{port}}', '{version}']\n\
+             policy.update.progress_deadline = '10s'\n[service.web]\n"
+        )
+    };
+    let Some(world) = python_world(&file(1)) else { return };
+    world.expect(0, UP);
+    let [mut request, mut stream] = ["POST", "PUT"].map(|method| {
+        let mut client = connect(address_of(&world, "web")).unwrap();
+        write!(client.get_mut(), "{method} / HTTP/1.0\r\n\r\n").unwrap();
+        client
+    });
+    until_true("the node has the request", || world.dir().join("asked").exists());
+
+    write_v2(&world, &file(2));
+    let mut up = world.spawn("up", UP);
+    // The stream has ten events a second.
+    for _ in 0..150 {
+        assert_ne!(line(&mut stream), "", "the node was stopped before its answer");
+    }
+    std::fs::write(world.dir().join("answer"), "").unwrap();
+
+    assert_eq!(line(&mut request), "HTTP/1.0 200 Done\r\n");
+    assert!(ended(&mut up).success());
+    world.expect(0, DOWN);
+}
