@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use reconciler_core::{
     desired::ClusterShape,
     observed::{
-        ClusterState,
+        ClusterState, NodeStage,
         conditions::NodePort,
         gateways::{DomainCheck, Health},
     },
@@ -74,7 +74,8 @@ pub async fn check_domains(
     checks
 }
 
-/// The port of one node on each machine, for the services with TLS or a login.
+/// The port of one node on each machine, for the services with TLS or a login. Behind a login, each
+/// node that is not stable yet has to prove itself too.
 pub fn guarded_ports(
     observed: &ClusterState,
     shape: &ClusterShape,
@@ -84,7 +85,10 @@ pub fn guarded_ports(
     for (name, spec) in guarded_services(shape) {
         for (node, seen) in serving(observed, &spec.group) {
             let machine = host_of(&node.spec, providers).unwrap_or(Machine::Driver);
-            if ports.iter().any(|known| known.service == *name && known.machine == machine) {
+            let is_unproven = spec.has_login() && matches!(node.stage, NodeStage::HandedOff { .. });
+            let is_covered =
+                ports.iter().any(|known| known.service == *name && known.machine == machine);
+            if is_covered && !is_unproven {
                 continue;
             }
             let port = match access(&machine, providers).zip(node.stage.lease()) {
@@ -94,7 +98,12 @@ pub fn guarded_ports(
                 None => None,
             };
             if let Some(port) = port.or_else(|| port_of(node, Some(&spec.port))) {
-                ports.push(NodePort { service: name.clone(), machine, port });
+                ports.push(NodePort {
+                    service: name.clone(),
+                    attempt: node.attempt,
+                    machine,
+                    port,
+                });
             }
         }
     }

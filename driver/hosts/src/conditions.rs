@@ -195,7 +195,10 @@ impl Work<Context> for OpenPorts {
             cx.controller.shape(),
             providers,
         );
-        if ports.is_empty() || !cx.controller.is_driving() {
+        // The problem of a node that is gone ends only with another result.
+        let open = &cx.controller.cluster().conditions().open_ports;
+        let is_idle = ports.is_empty() && open.as_ref().is_none_or(Vec::is_empty);
+        if is_idle || !cx.controller.is_driving() {
             Vec::new()
         } else {
             vec![Due::now("nodes", ports)]
@@ -225,6 +228,9 @@ impl Work<Context> for OpenPorts {
         if let Ok(Some(open)) = result {
             cx.work.has_news |=
                 cx.controller.cluster().conditions().open_ports.as_ref() != Some(&open);
+            if !open.is_empty() {
+                cx.facts.request_pass();
+            }
             cx.controller.fold_condition(ConditionFact::OpenPorts(open));
         }
         Duration::from_mins(1)

@@ -26,10 +26,11 @@ pub struct Archives {
 }
 
 impl Controller {
-    /// Applies time limits and schedules. `commit` gets their changes together with the records of
+    /// Applies time limits, open ports and schedules. `commit` gets their changes together with the records of
     /// its pass, so no node of a run exists unless its firing is durable.
     pub(super) fn follow_schedules(&mut self, commit: &mut Commit) {
         self.follow(RunRule::TimeLimit, commit.at);
+        self.follow(RunRule::Exposure, commit.at);
         for decision in self.follow(RunRule::Schedule, commit.at) {
             let RunDecision::Schedule(change) = decision else { continue };
             self.record_firing(&change, commit);

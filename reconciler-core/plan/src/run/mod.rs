@@ -25,6 +25,7 @@
 
 mod autoscale;
 mod expiry;
+mod exposure;
 mod images;
 mod migration;
 pub(crate) mod orphans;

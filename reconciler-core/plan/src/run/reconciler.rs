@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use super::{
-    Calendar, RunDecision, RunRule, autoscale, expiry, images, migration, orphans, schedule,
-    time_limit,
+    Calendar, RunDecision, RunRule, autoscale, expiry, exposure, images, migration, orphans,
+    schedule, time_limit,
 };
 use crate::{
     cost::Ledger,
@@ -50,6 +50,7 @@ impl<'a> RunReconciler<'a> {
         match rule {
             RunRule::Expiry => expiry::decide(observed, desired, ledger, now),
             RunRule::TimeLimit => time_limit::decide(observed, desired, now),
+            RunRule::Exposure => exposure::decide(observed, desired),
             RunRule::Schedule => schedule::decide(observed, desired, calendar, now),
             RunRule::SupplyCheck => images::decide(observed, desired, now),
             RunRule::Migration => migration::decide(observed, desired),
@@ -80,6 +81,8 @@ impl<'a> RunReconciler<'a> {
             let text = match rule {
                 RunRule::Expiry => expiry::explain(desired, slot),
                 RunRule::TimeLimit => time_limit::explain(desired, slot),
+                // The node's hold has the reason.
+                RunRule::Exposure => None,
                 RunRule::Schedule => schedule::explain(self.observed, desired, slot),
                 RunRule::SupplyCheck => images::explain(observed, desired, slot),
                 RunRule::Migration => migration::explain(desired, slot),

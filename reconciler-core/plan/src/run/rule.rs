@@ -10,6 +10,9 @@ pub enum RunRule {
     /// Fails the jobs that have reached their `time_limit`. Apply it between folding the facts of a
     /// pass and deciding its slots.
     TimeLimit,
+    /// Fails the new nodes that can be reached without their login. Apply it like [`Self::TimeLimit`].
+    #[doc(hidden)]
+    Exposure,
     /// Begins and ends the runs of scheduled jobs, and begins backups. Apply it after
     /// [`Self::TimeLimit`], and persist its decisions together with the records of that pass.
     Schedule,
@@ -31,6 +34,7 @@ impl RunRule {
     pub const ALL: &[Self] = &[
         Self::Expiry,
         Self::TimeLimit,
+        Self::Exposure,
         Self::Schedule,
         Self::SupplyCheck,
         Self::Migration,
@@ -43,6 +47,7 @@ impl RunRule {
         match self {
             Self::Expiry => "expiry",
             Self::TimeLimit => "time limit",
+            Self::Exposure => "exposure",
             Self::Schedule => "schedule",
             Self::SupplyCheck => "supply check",
             Self::Migration => "migration",

@@ -2,6 +2,7 @@
 
 mod apply;
 mod effect_result;
+mod exposure;
 mod fact;
 mod failure;
 mod handover;

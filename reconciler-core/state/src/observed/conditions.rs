@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ClusterState, gateways::Machine};
 use crate::{
-    id::{GroupId, LogicalNodeId, ResourceName, RevisionDigest},
+    id::{AttemptId, GroupId, LogicalNodeId, ResourceName, RevisionDigest},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -43,6 +43,7 @@ pub struct StandbyCount {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodePort {
     pub service: ResourceName,
+    pub attempt: AttemptId,
     pub machine: Machine,
     pub port: u16,
 }

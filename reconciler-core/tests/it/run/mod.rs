@@ -2,6 +2,7 @@
 
 mod autoscale;
 mod expiry;
+mod exposure;
 mod images;
 mod maintenance;
 mod migration;

@@ -11,6 +11,7 @@ use reconciler_core::{
     desired::ClusterShape,
     id::GroupId,
     observed::gateways::{DomainAnswer, DomainCheck},
+    problem::Problem,
 };
 use tokio::time::{Instant, sleep};
 use tui_session::output::{
@@ -39,6 +40,24 @@ pub(super) async fn before(link: &DriverClient, edit: &Edit) {
     }
 }
 
+/// True if `edit` deploys a site with a login. `loaded` is the shape of the command's file.
+pub(super) fn has_login(edit: &Edit, loaded: &ClusterShape) -> bool {
+    let shape = if let Edit::File { shape, .. } = edit { shape } else { loaded };
+    is_checked(edit) && shape.services().any(|(_, service)| service.has_login())
+}
+
+/// Gives the driver the time to fail the new nodes whose port is open. It checks them only once they are
+/// ready, so a first release may converge before that, and a temporary driver would leave them running.
+pub(super) async fn await_exposed(link: &DriverClient) {
+    let began = Instant::now();
+    while began.elapsed() < RETRY_FOR
+        && let Ok(checked) = link.query(CheckDomains { ports: true }).await
+        && !checked.problems.is_empty()
+    {
+        sleep(PAUSE).await;
+    }
+}
+
 /// Says what is not served. A rollback is not overruled, so it never fails.
 pub(super) async fn after(
     link: &DriverClient,
@@ -51,6 +70,16 @@ pub(super) async fn after(
     let began = Instant::now();
     let CheckedDomains { mut checks, problems } =
         link.query(CheckDomains { ports: true }).await.unwrap_or_default();
+    let is_around_login = |problem: &Problem| {
+        let mut services = shape.services().map(|(_, service)| service);
+        services
+            .any(|service| service.has_login() && problem.group.as_ref() == Some(&service.group))
+    };
+    if problems.iter().any(is_around_login) && !matches!(edit, Edit::Restore { .. }) {
+        let text = "the change is applied, but the site can be reached without its login";
+        let details = problems.iter().map(problem_line).collect();
+        return Err(Failure { details, ..Failure::new(Exit::Partial, text) });
+    }
     problems.iter().map(problem_line).for_each(print::note);
 
     let fails = |check: &DomainCheck| check.is_lost || (check.is_broken && !is_meant(check, shape));

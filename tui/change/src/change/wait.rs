@@ -65,6 +65,7 @@ pub(super) async fn run(
         progress.ignore_failures_of(&deploy.migrations);
     }
     let mut reassure_at = (!request.is_step).then(|| Instant::now() + LONG_WAIT);
+    let mut awaits_ports = domain_checks::has_login(edit, &context.loaded.shape);
     loop {
         let view = tokio::select! {
             view = session.link.run_view(seen) => view,
@@ -118,6 +119,10 @@ pub(super) async fn run(
         let state = if is_only_unlisted { RunState::Converged } else { view.state };
         match state {
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
+            RunState::Converged if awaits_ports => {
+                domain_checks::await_exposed(&session.link).await;
+                (awaits_ports, seen) = (false, None);
+            }
             RunState::Converged | RunState::Held => {
                 let view = if is_only_unlisted { without_unlisted(view) } else { view };
                 let view = if rolled_back { as_held(view) } else { view };

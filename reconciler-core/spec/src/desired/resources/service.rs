@@ -67,6 +67,12 @@ impl ServiceSpec {
         if is_default { Self::REQUEST_DRAIN } else { self.drain }
     }
 
+    /// True if visitors must pass `basic_auth`.
+    #[doc(hidden)]
+    pub fn has_login(&self) -> bool {
+        self.http.as_ref().is_some_and(|http| http.options.basic_auth.is_some())
+    }
+
     /// Its address, as a fixed port of the driver's machine.
     #[doc(hidden)]
     pub fn port_spec(&self) -> PortSpec {
@@ -75,7 +81,8 @@ impl ServiceSpec {
     }
 
     pub(super) fn keys(&self) -> Keys {
-        let Self { group, port, listen, drain, limit_requests, idle_timeout, proxy_protocol, http } = self;
+        let Self { group, port, listen, drain, limit_requests, idle_timeout, proxy_protocol, http } =
+            self;
         let mut keys = vec![
             ("group", Some(text(group))),
             ("port", Some(text(port))),

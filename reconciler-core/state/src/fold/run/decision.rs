@@ -33,6 +33,15 @@ pub enum RunDecision {
         /// The group's `time_limit`.
         limit: Millis,
     },
+    /// Other machines reach this new attempt without the login of its service, so it fails.
+    StopExposed {
+        /// Its slot.
+        slot: LogicalNodeId,
+        /// The attempt.
+        attempt: AttemptId,
+        /// Its open port.
+        port: u16,
+    },
     /// A schedule has advanced. Make the result of
     /// [`ClusterShape::with_firings`](crate::desired::ClusterShape::with_firings) the live shape,
     /// and decide the slots of a job again. Make a backup once its beginning is durable.
@@ -91,6 +100,9 @@ impl ClusterState {
             | RunDecision::CommitMigration { .. } => {}
             RunDecision::TimeOutJob { slot, attempt, limit } => {
                 let _applied = self.fold_time_limit(slot, *attempt, *limit, now);
+            }
+            RunDecision::StopExposed { slot, attempt, port } => {
+                let _applied = self.fold_exposure(slot, *attempt, *port, now);
             }
             RunDecision::RetryCleanup(slot) | RunDecision::ForgetFailure(slot) => {
                 let _unchanged_at_times = self.fold(Fact::ReleasedSlot(slot.clone()), now);

@@ -25,7 +25,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(404 if is_missing else 500 if self.path == "/cart" and is_broken else 200)
         self.end_headers()
         self.wfile.write(SHEET.encode())
-ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
+ThreadingHTTPServer((os.environ.get("BIND", "127.0.0.1"), int(sys.argv[1])), Handler).serve_forever()
 "#;
 
 /// Loads pages until its input ends, and prints each style sheet that was missing.
@@ -153,11 +153,7 @@ fn release_that_fails_later_visitors_is_undone_with_its_route_or_is_a_problem() 
     let judged = "max_errors = '5%', judge_for = '1h'";
     let mut world = world(&rig, &(shop(1, "", judged) + "basic_auth = 'cmd:echo ada:made-up'"));
     fs::write(world.dir().join("shop.py"), SHOP).unwrap();
-    let up = world.expect(0, &["up", "--yes"]).err;
-    assert!(
-        up.contains("service web can be reached around its TLS or login: a node's port"),
-        "{up}"
-    );
+    world.expect(0, &["up", "--yes"]);
     let cart = |login: &str| {
         sh(
             &rig,
@@ -208,6 +204,36 @@ fn release_that_fails_later_visitors_is_undone_with_its_route_or_is_a_problem() 
     let restart = world.expect(0, &["restart", "--rolling", "web", "--yes"]).err;
     assert!(restart.contains("problem: web has been failing"), "{restart}");
     driver.kill().and_then(|()| driver.wait()).unwrap();
+}
+
+#[test]
+fn a_new_node_that_can_be_reached_without_its_login_is_stopped() {
+    let Some(rig) = Rig::start(1) else { return };
+    let file = |release, address: &str| {
+        let web =
+            shop(release, "", "").replace("BROKEN =", &format!("BIND = '{address}', BROKEN ="));
+        web + "basic_auth = 'cmd:echo ada:made-up'\n"
+    };
+    let world = world(&rig, &file(1, "0.0.0.0"));
+    fs::write(world.dir().join("shop.py"), SHOP).unwrap();
+    let served = || sh(&rig, None, "curl -sS -u ada:made-up -H 'Host: a.test' 127.0.0.1");
+
+    // A first release has nothing to go back to.
+    for _ in 0..2 {
+        world.expect(72, &["up", "--yes"]);
+        until_true("no node runs", || world.pids().is_empty());
+    }
+
+    write(&world, &file(2, "127.0.0.1"));
+    world.expect(0, &["up", "--yes"]);
+    write(&world, &file(3, "0.0.0.0"));
+    let up = world.expect(72, &["up", "--yes"]).err;
+    assert!(up.contains("without `basic_auth`"), "{up}");
+    assert_eq!([served(), served()], ["/2.css"; 2]);
+
+    write(&world, &(file(3, "0.0.0.0") + "[ingress]\nfirewall = true\n"));
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(served(), "/3.css");
 }
 
 #[test]
