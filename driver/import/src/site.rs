@@ -154,18 +154,14 @@ impl Site {
 
     /// Makes a new node show that it gives more than 5xx. A redirect, a login or a refused `Host` will
     /// do. Readiness stays a matter of the port, so that a slow page takes no node out of service.
-    /// Each new node is then watched, and the errors that visitors get can fail its update.
     pub(super) fn guard(&self, group: &mut Table) {
         // With these, it gets as far as a visitor does, past checks of the host and the scheme.
         let headers = |domain| Value::with("Host", domain).and("X-Forwarded-Proto", "https");
         let probe = Value::with("http", "/").and("headers", self.domains.first().map(headers));
         let probe = probe.and("statuses", "200-499").and("interval", "1s").and("failures", 100);
 
-        group.set("policy.probes.readiness", Value::tcp_probe("http"));
         group.add_lines("# 100 tries are the most. For a slower start, raise the interval.");
         group.set("policy.probes.startup", probe);
-        group.set("policy.update.observation", self.has_hosts().then_some("5s"));
-        group.set("policy.update.max_errors", self.has_domains().then_some("5%"));
     }
 
     /// Lets the visitors of a web server judge an application behind it that has no probe. That server keeps

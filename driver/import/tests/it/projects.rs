@@ -407,7 +407,7 @@ volumes: {rows: {}}";
         &["http = 3000", "${MAIL_PASSWORD:-}", "worker uses the server's own network"],
     );
     for (part, count) in
-        [("restart.when =", 1), ("startup.http", 2), ("max_errors", 2), ("\nname =", 0)]
+        [("restart.when =", 1), ("startup.http", 2), ("max_errors", 0), ("\nname =", 0)]
     {
         assert_eq!(text.matches(part).count(), count, "`{part}` in:\n{text}");
     }

@@ -39,15 +39,14 @@ fn a_procfile_runs_from_its_source_on_every_host() {
             "[deploy]\natomic = true\nstrict = true\nenv = \"server\"\nkeep_databases = true",
             "[template.app]\nprovider = \"servers\"\nboot.source = \".\"",
             "extends = \"app\"\ncount = 2",
-            "policy.update.observation = \"5s\"",
             ".venv/bin/pip install -r requirements.txt",
             "extends = \"app\"\nboot.command = \"celery worker\"",
             "[service.web]\ndomains = [\"shop.test\"]\nbuffer = true",
             "Host = \"shop.test\"",
             "statuses = \"200-499\"",
-            "policy.update.max_errors = \"5%\"",
         ],
     );
+    assert!(!text.contains("policy.update") && !text.contains("readiness"), "{text}");
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn every_file_that_init_writes_for_servers_is_valid() {
             (fs::read_to_string(world.file()).unwrap(), world.run(&["validate"]));
         assert_eq!(validated.code, 0, "{site}:\n{text}{}", validated.err);
         if site.contains("--host") && world.dir().join("Procfile").exists() {
-            assert_has(&text, &["observation = \"5s\""]);
+            assert_has(&text, &["policy.probes.startup"]);
         }
         for (flag, key) in [("--host", "[driver]"), ("--domain", "\"shop.test\"")] {
             if site.contains(flag) {
