@@ -125,6 +125,7 @@ fn read_group<'d>(
     let policy = Policy { kind: declared.kind(), after: declared.gates(), ..policy };
     gates.push(declared);
     schedule::read(&section, policy.kind, &mut settings, out);
+    settings.scratch = crate::boot::scratch::read(&section, out);
     settings.canary = update::canary(&section, &policy, out);
     settings.max_errors = update::max_errors(&section, &policy, out);
     settings.judge_for = update::judge_for(&section, out);

@@ -17,6 +17,7 @@ use crate::{
 };
 
 /// A file or a link, by its path below the directory that was read.
+#[derive(Clone)]
 pub(crate) struct Found {
     pub(crate) path: PathBuf,
     metadata: Metadata,
@@ -47,6 +48,13 @@ impl Changes {
     /// `None` if there are no files.
     pub fn bytes(&self) -> Option<u64> {
         self.files.iter().map(|file| file.metadata.len()).reduce(u64::saturating_add)
+    }
+
+    /// The files whose paths are not `settled`.
+    #[must_use]
+    pub fn without(&self, settled: impl Fn(&Path) -> bool) -> Self {
+        let files = self.files.iter().filter(|file| !settled(&file.path)).cloned().collect();
+        Self { files, code_folders: self.code_folders.clone() }
     }
 
     /// The files that may be data, each counted for its topmost folder without code.

@@ -46,7 +46,7 @@ pub use self::{
     target::{course_of_reversal, course_of_rollback},
     turn::{Busy, busy, is_in_effect, newer_release},
     values::tries_only_variables,
-    written::{keeps_databases, same_directory, starts_afresh, writers},
+    written::{same_directory, starts_afresh, writers},
 };
 pub use crate::desired::settings::{
     code::{BUILT_REGISTRY, Install, Source, UNBUILT},

@@ -1,21 +1,12 @@
-//! The nodes whose written files a change leaves behind, and the deploys that a database among them stops.
+//! The nodes whose written files a change leaves behind, and the volumes that a rollback keeps.
 
 use alloc::{sync::Arc, vec::Vec};
 
 use super::rotation::with_variables;
 use crate::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec, ShapeError, VolumeMount},
-    hazard::Hazard,
     observed::{ClusterState, NodeRecord, ProviderState},
 };
-
-/// True if the deploy of `file` must not leave a database behind. `dev` replaces its nodes at each save.
-pub fn keeps_databases(file: &ClusterShape) -> bool {
-    let origin = file.origin();
-    file.run_settings().keep_databases
-        && !origin.options.release.allowed.contains(Hazard::DatabaseLeftBehind)
-        && origin.started_by_dev.is_none()
-}
 
 /// The nodes that can be asked for the files that they wrote, each with its group in `target`.
 pub fn writers<'a>(
@@ -67,10 +58,6 @@ pub(super) fn with_later_volumes(
     [live, target]: [&ClusterShape; 2],
 ) -> Result<ClusterShape, ShapeError> {
     let mut shape = target.clone();
-    if !live.run_settings().keep_databases {
-        return Ok(shape);
-    }
-
     let mut specs = Vec::new();
     for group in target.groups().filter(|group| group.spec.shape.image.is_some()) {
         let Some(present) = live.group(&group.group) else { continue };

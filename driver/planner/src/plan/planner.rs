@@ -17,6 +17,7 @@ use reconciler_core::{
     desired::ClusterShape,
     drift::{Drift, classify},
     fold::Fact,
+    hazard::Allowed,
     id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
     orphan::Claim,
@@ -102,8 +103,8 @@ pub struct PlanJob {
     /// The groups that the hash covers, once the plan is made.
     coverage: OnceLock<Coverage>,
     sets_variables: bool,
-    /// Set if a database outside a volume refuses the plan. It says how the user can overrule that.
-    database_guard: Option<&'static str>,
+    /// Set if files outside volumes refuse the plan. It has the checks that the user overrides.
+    files_guard: Option<Allowed>,
     /// True for a rollback.
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
@@ -179,9 +180,9 @@ impl PlanJob {
         }
     }
 
-    fn check_databases(&self, reports: &[Warning]) -> Result<(), Refusal> {
-        let Some(way_past) = self.database_guard else { return Ok(()) };
-        written::check_databases(reports, &self.cluster, &self.target, way_past)
+    fn check_files(&self, reports: &[Warning]) -> Result<(), Refusal> {
+        let Some(allowed) = self.files_guard else { return Ok(()) };
+        written::check(reports, &self.cluster, &self.target, allowed)
     }
 
     pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
@@ -219,11 +220,11 @@ impl PlanJob {
             return Ok(Approval::Prepare { target, machines, checks, instead });
         }
 
-        // This comes last, because a node may make its database while a question is open or a setup runs.
-        if self.database_guard.is_some() {
+        // This comes last, because a node may write its first file while a question is open or a setup runs.
+        if self.files_guard.is_some() {
             let nodes = self.replaced_nodes();
             match &checked.written {
-                Some(reports) => self.check_databases(reports)?,
+                Some(reports) => self.check_files(reports)?,
                 None if nodes.is_empty() => {}
                 None => return Ok(Approval::Needs(MissingPrerequisite::Files { nodes, checked })),
             }
@@ -343,7 +344,7 @@ impl PlanJob {
     pub fn view(&self) -> Result<Plan, Refusal> {
         let plan = self.plan()?;
         let demanded = self.demanded(&plan)?;
-        self.check_databases(&self.warnings)?;
+        self.check_files(&self.warnings)?;
         let mut secrets = self.needs(&plan);
         let mut unchecked = self.unchecked.clone();
         if self.rights == Rights::ReadOnly {
@@ -435,13 +436,13 @@ impl PlanJob {
     }
 }
 
-/// Only deploys are guarded, so that nothing keeps a user from a rollback or a repair.
-fn database_guard(edit: &Edit, live: &ClusterShape) -> Option<&'static str> {
-    if let Edit::File { shape, .. } = edit {
-        return release::keeps_databases(shape).then_some("add --force");
+/// Only deploys are guarded, so that nothing keeps a user from a rollback or a repair. `dev` replaces
+/// its nodes at each save.
+fn files_guard(edit: &Edit) -> Option<Allowed> {
+    if matches!(edit, Edit::File { shape, .. } if shape.origin().started_by_dev.is_some()) {
+        return None;
     }
-    let is_guarded = matches!(edit, Edit::Variables(_)) && live.run_settings().keep_databases;
-    is_guarded.then_some("first deploy the file without `keep_databases`")
+    Some(edit.release_note()?.allowed)
 }
 
 /// The changes that a plan makes besides its target and its steps.
@@ -598,7 +599,7 @@ impl Planner {
             new_secrets: NewSecrets::of(edit, state.shape, &target),
             named: coverage::named_groups(state, edit),
             coverage: OnceLock::new(),
-            database_guard: database_guard(edit, state.shape),
+            files_guard: files_guard(edit),
             sets_variables: matches!(edit, Edit::Variables(_)),
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),

@@ -10,4 +10,5 @@ pub mod watch;
 
 pub(crate) use env::check_value;
 pub(crate) use table::{Boot, command, command_at, owned, read};
+pub(crate) mod scratch;
 pub mod source;

@@ -5,7 +5,7 @@ use driver_syntax::{
     keys,
     parse::reader::Section,
 };
-use reconciler_core::{desired::RunSettings, tree::CollectTree as _};
+use reconciler_core::{desired::RunSettings, hazard::Hazard, tree::CollectTree as _};
 
 use super::{budget, limits};
 use crate::{provider::Providers, registry::ProviderRegistry};
@@ -38,7 +38,13 @@ pub fn read(
     let deploy = root.sub("deploy", &keys::DEPLOY, out);
     settings.atomic = deploy.flag("atomic", out);
     settings.strict = deploy.flag("strict", out);
-    settings.keep_databases = deploy.flag("keep_databases", out);
+    if deploy.raw("keep_databases").is_some() && !deploy.flag("keep_databases", out) {
+        let message = "`keep_databases = false` is no longer a choice";
+        let hint =
+            "remove the key, and list in `boot.scratch` the files that a deploy may leave behind";
+        let span = deploy.raw("keep_databases").map(toml::Spanned::span).unwrap_or_default();
+        out.refuse(Hazard::IgnoredKey, Diagnostic::new(span, message).hint(hint));
+    }
     match deploy.text("env", out) {
         Some(word) if word.value == "server" => settings.env_on_server = true,
         Some(word) if word.value != "checkout" => {

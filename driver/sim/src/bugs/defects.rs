@@ -297,7 +297,7 @@ defects! {
     RollbackTooFar => "rollback-is-exact",
     /// The file's `deploy.strict` is not read.
     StrictIgnored => "rollback-is-exact",
-    /// The file's `deploy.keep_databases` is not read.
+    /// The provider does not report a node's database.
     DatabaseIgnored => "database-kept",
     /// `rollback` deploys the file.
     RollbackDeploys => "database-blocks-no-repair",

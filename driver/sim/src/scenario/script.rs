@@ -80,7 +80,7 @@ pub struct Setup {
     pub unfit_host: Option<String>,
     /// A group with `boot.setup`. That of its revision 2 fails.
     pub shipped: Option<String>,
-    /// Sets `deploy.keep_databases`. The nodes of `shipped` have a database at this revision.
+    /// The nodes of `shipped` have a database at this revision.
     pub database: Option<u32>,
     /// Sets `deploy.atomic`.
     pub atomic: bool,

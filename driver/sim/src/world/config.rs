@@ -244,9 +244,6 @@ impl ConfigFile {
         if self.setup.strict && self.defect != Some(Defect::StrictIgnored) {
             lines.push("deploy.strict = true".to_owned());
         }
-        if self.setup.database.is_some() && self.defect != Some(Defect::DatabaseIgnored) {
-            lines.push("deploy.keep_databases = true".to_owned());
-        }
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
         lines.extend(self.declared().map(|(group, revision)| self.group_text(group, *revision)));
         lines.extend(

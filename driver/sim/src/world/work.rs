@@ -131,8 +131,9 @@ impl executor_plugin::Warnings for Worker {
             let mut databases = WrittenFiles::default();
             databases.insert("site.db".to_owned(), 8_192);
             let mut reports = Vec::new();
+            let is_hidden = self.shared.with(|sim| sim.defect == Some(Defect::DatabaseIgnored));
             for node in nodes {
-                if self.shared.with(|sim| has_database(sim, &node.request.spec)) {
+                if !is_hidden && self.shared.with(|sim| has_database(sim, &node.request.spec)) {
                     reports.push(node.report(Written::Databases(databases.clone())));
                 }
             }

@@ -221,6 +221,10 @@ tables! {
         verify("0.1.0", Plain, Restored, ALL): List(&Table(&VERIFY)),
         /// How long the command must run before the node has joined. Default: 250ms.
         settle("0.1.0", Plain, Restored, ALL): Duration => Policy(|policy| duration(policy.settle)),
+        /// The files and folders that a deploy may leave behind. A `*` stands for any text.
+        #[sample(Invisible, "group.web.boot.scratch = ['sessions']")]
+        scratch("0.2.0", Plain, Restored, ALL): Several(&Text)
+            => Settings(|settings| list(&settings.scratch)),
         /// The time from the stop signal to SIGKILL. Default: 10s.
         stop_grace("0.1.0", Plain, Restored, ALL): Duration
             => Policy(|policy| duration(policy.stop_grace)),

@@ -191,7 +191,7 @@ tables! {
         /// With `server`, env files seed a run with `driver.host` once, and then only `levelhead env` changes its variables. Default: `checkout`.
         #[sample(Invisible, "deploy.env = 'server'")]
         env("0.1.5", Plain, Operation): Words(&["checkout", "server"]),
-        /// Refuses a deploy that would leave a database file outside a volume behind. Default: false.
+        /// Only `true` is accepted, and has no effect: no deploy leaves written files behind.
         #[sample(Invisible, "deploy.keep_databases = true")]
         keep_databases("0.1.5", Plain, Operation): Flag,
     }

@@ -72,6 +72,10 @@ fn measure(
             KeptPath::Folder(_) => kept.contains(&item.path) && kept.path() != item.path,
             KeptPath::File(_) => kept.contains(&item.path),
         });
+        if !is_kept && node.gives_up(&item.path) {
+            read_bytes += HEADER_BYTES + size(item);
+            return Ok(stop_if(Instant::now() > until && read_bytes > MEASURED_BYTES_MIN));
+        }
         if !is_kept && WrittenFiles::is_database(content)? {
             let name = WrittenFiles::database_of(&item.path).to_string_lossy();
             databases.insert(name.into_owned(), size(item));

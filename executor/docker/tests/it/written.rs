@@ -45,7 +45,12 @@ async fn data_is_named_and_archived_and_caches_are_not() {
                   for f in rows 3.log cache/a /app/.cache/b /tmp/c /out.log; do echo 1 > $f; done; \
                   chmod 640 /etc/image; chown 7 rows /etc/image";
     let lease = run_to_end(&mut fx, script).await;
-    let node = Replaced { request: fx.request(), lease: Some(lease.clone()), volumes: Vec::new() };
+    let node = Replaced {
+        request: fx.request(),
+        lease: Some(lease.clone()),
+        volumes: Vec::new(),
+        scratch: Vec::new(),
+    };
     let reports = fx.provider.abilities().warnings.unwrap().written(vec![node]).await;
     let Some(Written::InContainer(files)) = &reports[0].written else { panic!("{reports:?}") };
     assert_eq!(files.folders.to_string(), "/data (4 B)");

@@ -54,6 +54,9 @@ async fn of_node(cluster: &Cluster, node: &Replaced, limit: Instant) -> Vec<Warn
     let Some(pod) = node.lease.as_ref().map(pod_name) else { return Vec::new() };
     let listing = output(cluster, pod, &FIND, limit).await;
     let listing = String::from_utf8_lossy(&listing);
+    let is_wanted =
+        |line: &&str| line.split_once(' ').is_some_and(|(_, path)| !node.gives_up(Path::new(path)));
+    let listing = listing.lines().filter(is_wanted).collect::<Vec<_>>().join("\n");
     let files = parse(&listing);
     if files.is_empty() {
         return Vec::new();

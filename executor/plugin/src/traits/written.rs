@@ -111,9 +111,18 @@ pub struct Replaced {
     pub lease: Option<LeaseFacts>,
     /// The places whose files get into the volumes of its successor.
     pub volumes: Vec<KeptPath>,
+    /// The `boot.scratch` of its successor.
+    #[serde(default)]
+    pub scratch: Vec<String>,
 }
 
 impl Replaced {
+    /// True if the user has declared that the file at `path` need not be kept.
+    pub fn gives_up(&self, path: &Path) -> bool {
+        let mut names = WrittenFiles::database_of(path).ancestors().map(Path::to_string_lossy);
+        names.any(|name| self.scratch.iter().any(|pattern| matches(pattern, &name)))
+    }
+
     /// The reports for `nodes` if they cannot be asked.
     pub fn unknown(nodes: &[Self]) -> Vec<Warning> {
         nodes.iter().map(|node| node.report(Written::Unknown)).collect()
@@ -123,6 +132,14 @@ impl Replaced {
         let lease = self.lease.as_ref().map_or_else(|| LeaseId::new(""), |lease| lease.id.clone());
         let warning = Warning::new(self.request.slot.clone(), lease, DriftKind::Unhealthy);
         Warning { written: Some(written), ..warning }
+    }
+}
+
+/// A `*` in `pattern` stands for any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    match pattern.split_once('*') {
+        Some((start, end)) => name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+        None => name == pattern,
     }
 }
 
@@ -239,7 +256,7 @@ impl WrittenFiles {
     /// The files that `SQLite` keeps beside a database.
     pub const SQLITE_SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
 
-    /// True for caches, logs and temporary files, of which a plan does not warn.
+    /// True for caches, logs and temporary files, which a deploy may leave behind.
     pub fn is_scratch(path: &Path) -> bool {
         let name = path.to_string_lossy();
         SCRATCH_ENDINGS.iter().any(|ending| name.ends_with(ending))
@@ -301,14 +318,6 @@ impl WrittenFiles {
         for (path, bytes) in other.0 {
             self.insert(path, bytes);
         }
-    }
-
-    /// Those outside the `kept` paths.
-    #[must_use]
-    pub fn without(&self, kept: &[KeptPath]) -> Self {
-        let mut rest = self.clone();
-        rest.0.retain(|path, _| !kept.iter().any(|kept| kept.contains(Path::new(path))));
-        rest
     }
 
     pub fn largest(&self) -> Option<&str> {

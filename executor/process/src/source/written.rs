@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{ReleaseContent, Replaced, SlotData, Warning, Written, WrittenFiles};
+use executor_plugin::{ReleaseContent, Replaced, SlotData, Warning, Written};
 use executor_source::Trees;
 use executor_util::{disk::byte_size, mutex::locked};
 use reconciler_model::{
@@ -85,7 +85,7 @@ impl Known {
 pub(crate) fn of_nodes(state_dir: &Path, nodes: &[Replaced]) -> io::Result<Vec<Warning>> {
     let trees = Trees::of_sources(state_dir);
     let users = trees.users()?;
-    let mut found: BTreeMap<String, (WrittenFiles, WrittenFiles)> = BTreeMap::new();
+    let mut found = BTreeMap::new();
     let mut reported = BTreeSet::new();
     let mut reports = Vec::new();
 
@@ -98,17 +98,20 @@ pub(crate) fn of_nodes(state_dir: &Path, nodes: &[Replaced]) -> io::Result<Vec<W
         if !trees.is_ready(&key) || !reported.insert((&request.slot.group, key.clone())) {
             continue;
         }
-        let (files, databases) = match found.entry(key) {
+        let dir = trees.path(&key);
+        let changes = match found.entry(key) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
                 let changes = trees.written(entry.key())?;
-                let databases = changes.databases(&trees.path(entry.key()))?;
-                entry.insert((changes.data(), databases))
+                entry.insert(changes)
             }
         };
 
-        reports.push(node.report(Written::InUse(files.without(&node.volumes))));
-        reports.push(node.report(Written::Databases(databases.without(&node.volumes))));
+        let lacking = changes.without(|path| {
+            node.gives_up(path) || node.volumes.iter().any(|kept| kept.contains(path))
+        });
+        reports.push(node.report(Written::InUse(lacking.data())));
+        reports.push(node.report(Written::Databases(lacking.databases(&dir)?)));
     }
     Ok(reports)
 }

@@ -245,8 +245,7 @@ impl Deploy {
 }
 
 fn is_site(shape: &ClusterShape) -> bool {
-    let settings = shape.run_settings();
-    settings.ingress.is_some() || settings.keep_databases
+    shape.services().next().is_some()
 }
 
 async fn untried(link: &DriverClient, shape: &ClusterShape) -> Vec<String> {

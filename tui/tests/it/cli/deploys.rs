@@ -422,13 +422,11 @@ fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
     let project = Project::deployed("", install);
     project.sh("web", "mkdir media; printf photo > media/a; printf 1234 > other");
     project.put("app/version", "2");
-    until_true("the plan warns", || {
-        project.0.expect(0, &["plan"]).out.contains("media (5 B), other (4 B)")
-    });
+    assert!(project.0.expect(71, &["plan"]).err.contains("media (5 B), other (4 B)"));
     project.declare(
         "web",
         "volume.files.access = 'shared'",
-        &format!("{install}\nboot.volumes = ['files:media']"),
+        &format!("{install}\nboot.volumes = ['files:media']\nboot.scratch = 'other'"),
     );
     assert!(!project.up(0, 2).contains("media (5 B)"));
     assert_eq!(project.sh("web", "show media/a version"), "photo2");
@@ -501,11 +499,9 @@ const ADD_ROW: &str = "python3 -c \"import sqlite3; db = sqlite3.connect('rows')
 
 #[test]
 fn a_database_stops_a_deploy_until_it_has_the_volume_that_the_message_gives() {
-    let key = "deploy.keep_databases = true";
-    let project = Project::deployed(key, "");
+    let project = Project::deployed("", "");
     let world = &project.0;
-    project.sh("web", "printf 'no database' > notes.db");
-    assert!(project.up(0, 2).contains("will lack: notes.db (11 B)"));
+    project.up(0, 2);
 
     // The node makes its database only while the next release is set up.
     project.put("wait-setup-3", "");
@@ -520,11 +516,16 @@ fn a_database_stops_a_deploy_until_it_has_the_volume_that_the_message_gives() {
     let refused = project.up(71, 4);
     assert!(!project.read("log").contains("setup 4"));
     let list = "boot.volumes = [\"rows:rows\"]";
-    for part in ["a database outside volumes: rows (8.0 KiB)", "[group.report]", list, "--force"] {
+    for part in [
+        "a database outside volumes: rows (8.0 KiB)",
+        "[group.report]",
+        list,
+        "--allow database-left-behind",
+    ] {
         assert!(refused.contains(part), "{part}: {refused}");
     }
 
-    project.declare("web", &format!("{key}\nvolume.rows.access = 'shared'"), list);
+    project.declare("web", "volume.rows.access = 'shared'", list);
     project.up(0, 4);
     assert_eq!(project.sh("web", ADD_ROW), "2\n");
 
@@ -534,6 +535,30 @@ fn a_database_stops_a_deploy_until_it_has_the_volume_that_the_message_gives() {
     project.sh("web", "cp -L rows copy");
     world.expect(0, &["rollback", "--yes"]);
     assert_eq!(project.sh("web", ADD_ROW), "3\n");
+    project.down();
+}
+
+#[test]
+fn any_written_file_stops_a_deploy_until_it_is_scratch() {
+    let project = Project::deployed("", "");
+    let world = &project.0;
+    let write = "mkdir -p var/sessions; touch var/sessions/a report-17.csv app.log";
+    project.sh("web", write);
+
+    let refused = project.up(71, 2);
+    let parts = ["boot.scratch = [\"report-17.csv\", \"var\"]", "--allow files-left-behind"];
+    assert!(parts.iter().all(|part| refused.contains(part)), "{refused}");
+    let done = world.expect(71, &["up", "--yes", "--force", "--json"]);
+    assert!(format!("{}{}", done.out, done.err).contains("files-left-behind"), "{done:?}");
+    assert_eq!(project.served(), "1");
+
+    project.declare("web", "", "boot.scratch = ['./var/sessions/', 'report-*.csv']");
+    project.up(0, 2);
+
+    project.sh("web", &format!("{write} var/photo.jpg"));
+    project.up(71, 3);
+    world.expect(0, &["up", "--yes", "--allow", "files-left-behind"]);
+    assert_eq!(project.served(), "3");
     project.down();
 }
 

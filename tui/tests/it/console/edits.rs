@@ -10,7 +10,7 @@ fn running_old_code() -> World {
     let declared = |name, keys| group(name, 1, &format!("['sh', 'app.sh']\n{keys}"));
     let groups = [
         declared("web", "workdir = 'app'\ntty = true"),
-        declared("zip", "source = 'app'"),
+        declared("zip", "source = 'app'\nscratch = 'data.json'"),
         group("x-db", 1, "['sleep', '86400']\nworkdir = 'app'"),
     ];
     let world = World::new(&groups.concat());

@@ -17,7 +17,7 @@ fn httpd(name: &str, image: &str, script: &str, more: &str) -> String {
     format!(
         "[group.{name}]\nshape.image = '{image}'\n{more}\n\
          boot.command = ['sh', '-c', 'mkdir /www; ({script}) > /www/index.html; exec httpd -f -p 80 -h /www']\n\
-         boot.ports = {{ http = 80 }}\nboot.init = true\nboot.settle = '1ms'\n\
+         boot.ports = {{ http = 80 }}\nboot.init = true\nboot.scratch = ['/www']\nboot.settle = '1ms'\n\
          policy.probes.readiness = {{ http = '/', interval = '1s' }}\n[service.{name}]\n"
     )
 }

@@ -101,7 +101,7 @@ fn a_new_volume_starts_with_the_files_of_removed_and_serving_containers() {
         let db = group("db", 1, &command, "") + "update = { max_surge = 1, observation = '0s' }";
         let volume = "\n[volume.media]\nprovider = 'box'\naccess = 'shared'\n";
         fleet.world.write(&(provider("networks = ['none']") + &db + volume));
-        fleet.world.expect(0, &["up", "FILE", "--yes"]).err
+        fleet.world.expect(0, &["up", "FILE", "--yes", "--allow", "files-left-behind"]).err
     };
     deploy("a", "");
     until_rows(&fleet, "/media", "a");
@@ -126,7 +126,8 @@ fn a_database_beside_the_code_gets_a_volume_for_that_file() {
                 echo -n {version} >> rows; echo -n {version} >> $(readlink -f rows)-wal; exec sleep 3600"""]
             {more}"#
         );
-        let rest = "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\natomic = true\nstrict = true\nkeep_databases = true\n";
+        let rest =
+            "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\natomic = true\nstrict = true\n";
         let rest = if more.is_empty() { &rest[rest.find("[deploy]").unwrap() - 1..] } else { rest };
         // A rollback must not restore the surge, which the volume rules out.
         let surge = if more.is_empty() { "[group.db.policy.update]\nmax_surge = 1" } else { "" };

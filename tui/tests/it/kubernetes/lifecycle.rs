@@ -78,16 +78,16 @@ fn plan_names_the_files_that_a_pod_would_lose() {
         let upload = "mkdir -p /srv/uploads && echo photo >/srv/uploads/1.png";
         until_true("the plan names the upload", || {
             world.expect(0, &["exec", "web-0", "--", "sh", "-c", upload]);
-            world.run(&["plan"]).out.contains("/srv/uploads")
+            world.run(&["plan"]).err.contains("/srv/uploads")
         });
 
-        let guarded = "[deploy]\nkeep_databases = true";
-        write(&world, &format!("{guarded}\n[group.web]\n{POD}\nboot.env.VERSION = 2\n"));
+        let edited = "boot.env.VERSION = 2\nboot.scratch = '/srv/uploads'";
+        write(&world, &format!("[group.web]\n{POD}\n{edited}\n"));
         world.expect(0, &["plan"]);
         let database = r"printf 'SQLite format 3\000 and its pages' >/srv/rows";
         world.expect(0, &["exec", "web-0", "--", "sh", "-c", database]);
         let refused = world.expect(71, &["up", "--yes"]).err;
-        assert!(refused.contains("with the database /srv/rows"), "{refused}");
+        assert!(refused.contains("a database outside volumes: /srv/rows"), "{refused}");
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
     });

@@ -67,10 +67,8 @@ fn hosts_get_only_new_content_and_keep_earlier_releases() {
         Rig::address(1)
     );
     put(&world, "volume.toml", &volume);
-    let warning = format!("these files stay on {}: media", Rig::address(2));
-    until_true("the plan warns", || {
-        world.expect(0, &["plan", "--overlay", "volume.toml"]).out.contains(&warning)
-    });
+    let refused = world.expect(71, &["plan", "--overlay", "volume.toml"]).err;
+    assert!(refused.contains("does not get the copy of web-1"), "{refused}");
     world.expect(0, &["down", "--yes"]);
 }
 

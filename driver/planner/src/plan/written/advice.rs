@@ -17,10 +17,10 @@ use super::survey::{GroupFiles, Place};
 use crate::plan::release_notes::links;
 
 /// A volume that is to be declared.
-pub(super) struct NewVolume {
-    pub(super) name: String,
-    pub(super) access: &'static str,
-    pub(super) host: Option<String>,
+struct NewVolume {
+    name: String,
+    access: &'static str,
+    host: Option<String>,
 }
 
 /// The volumes that one message proposes. Groups that have written to one path get the same volume.
@@ -37,13 +37,8 @@ impl<'a> Advice<'a> {
         Self { target, volumes: BTreeMap::new(), entries: BTreeMap::new() }
     }
 
-    /// Proposes a volume for `path`, which is one of the paths of `files`. Returns it with its entry.
-    pub(super) fn keep(
-        &mut self,
-        group: &'a RunNodeGroupSpec,
-        files: &GroupFiles,
-        path: &str,
-    ) -> (&NewVolume, String) {
+    /// Proposes a volume for `path`, which is one of the paths of `files`.
+    pub(super) fn keep(&mut self, group: &'a RunNodeGroupSpec, files: &GroupFiles, path: &str) {
         // With a single writer, the old container stops before its files are copied.
         let is_alone =
             files.place == Place::Container && group.count == 1 && !self.volumes.contains_key(path);
@@ -62,7 +57,7 @@ impl<'a> Advice<'a> {
         }
 
         let volume = NewVolume { name, access, host: files.host.clone() };
-        (self.volumes.entry(path.to_owned()).insert_entry(volume).into_mut(), entry)
+        self.volumes.insert(path.to_owned(), volume);
     }
 
     /// The volume that another group has at `path`, or else a name that no volume has.
@@ -138,6 +133,6 @@ fn present_entry(mount: &VolumeMount) -> String {
     quoted(&format!("{}{path}{}", mount.name, if mount.read_only { ":ro" } else { "" }))
 }
 
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }

@@ -5,5 +5,5 @@ mod notes;
 mod survey;
 
 pub use notes::after_first_deploy;
-pub(super) use notes::{add_notes, check_databases};
+pub(super) use notes::{add_notes, check};
 pub use survey::{Nodes, nodes};

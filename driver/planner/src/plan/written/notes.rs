@@ -5,18 +5,18 @@ use std::{
     path::Path,
 };
 
-use driver_protocol::{Plan, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Plan, Refusal};
 use executor_plugin::{ContainerFiles, Warning};
 use executor_util::disk::byte_size;
 use reconciler_core::{
     desired::{ClusterShape, RunNodeGroupSpec},
-    hazard::Hazard,
+    hazard::{Allowed, Hazard},
     id::GroupId,
     observed::ClusterState,
 };
 
 use super::{
-    advice::{Advice, NewVolume, present_volume},
+    advice::{Advice, present_volume, quoted},
     survey::{GroupFiles, Place, by_group},
 };
 use crate::plan::run_notes::add_note;
@@ -24,7 +24,7 @@ use crate::plan::run_notes::add_note;
 /// The most volumes that one message proposes for a group.
 const PROPOSED_MAX: usize = 5;
 
-/// Names the files that the successors of nodes will lack.
+/// Names the files that the successors of nodes will lack, in a plan that is not refused for them.
 pub(crate) fn add_notes(
     plan: &mut Plan,
     reports: &[Warning],
@@ -32,10 +32,9 @@ pub(crate) fn add_notes(
     target: &ClusterShape,
 ) {
     for (name, files) in by_group(reports, cluster, target) {
-        let Some(group) = target.group(name) else { continue };
         let mut notes = match files.place {
-            Place::Release => Vec::from_iter(release_note(group, &files, target)),
-            Place::Container => container_notes(group, &files, target),
+            Place::Release => Vec::from_iter(release_note(&files)),
+            Place::Container => container_notes(name, &files),
             Place::Pod => Vec::from_iter(pod_note(&files)),
         };
         if let Some(slot) = &files.unknown {
@@ -47,30 +46,11 @@ pub(crate) fn add_notes(
     }
 }
 
-fn release_note(
-    group: &RunNodeGroupSpec,
-    files: &GroupFiles,
-    target: &ClusterShape,
-) -> Option<String> {
+fn release_note(files: &GroupFiles) -> Option<String> {
     let written = &files.folders;
-    let path = written.largest()?;
-
-    let mounts = group.spec.volume_mounts();
-    let mut homes = mounts.iter().filter_map(|mount| target.volume(&mount.name)?.site.as_ref());
-    if let Some(host) = &files.host
-        && homes.any(|home| home != host)
-    {
-        return Some(format!(
-            "Warning: its volume is on another host, so these files stay on {host}: {written}. To keep \
-             them, first copy them to a node of that host with `levelhead cp`."
-        ));
-    }
-
-    Some(format!(
-        "Warning: its nodes wrote files that the new release will lack: {written}. To keep them, give \
-         each path a volume: {}.",
-        example(group, files, path, target)
-    ))
+    (!written.is_empty()).then(|| {
+        format!("Warning: its nodes wrote files that the new release will lack: {written}.")
+    })
 }
 
 fn pod_note(files: &GroupFiles) -> Option<String> {
@@ -82,11 +62,7 @@ fn pod_note(files: &GroupFiles) -> Option<String> {
     ))
 }
 
-fn container_notes(
-    group: &RunNodeGroupSpec,
-    files: &GroupFiles,
-    target: &ClusterShape,
-) -> Vec<String> {
+fn container_notes(group: &GroupId, files: &GroupFiles) -> Vec<String> {
     let limit = byte_size(ContainerFiles::KEPT_BYTES_MAX);
     let lacking = files.lacking();
     let mut notes = Vec::new();
@@ -107,64 +83,53 @@ fn container_notes(
         ));
     }
 
-    for (kind, paths) in [("folder", &files.folders), ("file", &files.beside_code)] {
-        if let Some(path) = paths.largest() {
-            let example = example(group, files, path, target);
-            notes.push(format!("To keep using them, give each {kind} a volume: {example}."));
-        }
-    }
-
     if !files.for_volumes.is_empty() {
         notes.push(format!(
             "A new volume starts with the files that its containers wrote: {}. If the volume is \
-             shared and gets a database, run `levelhead stop {}` first. If it already has \
+             shared and gets a database, run `levelhead stop {group}` first. If it already has \
              content, they may only be archived.",
-            files.for_volumes, group.group
+            files.for_volumes
         ));
     }
     notes
 }
 
-/// The keys that give `path` a volume, as part of a sentence.
-fn example(
-    group: &RunNodeGroupSpec,
-    files: &GroupFiles,
-    path: &str,
-    target: &ClusterShape,
-) -> String {
-    let mut advice = Advice::new(target);
-    let (NewVolume { name, access, host }, entry) = advice.keep(group, files, path);
-    let host = host.as_ref().map(|host| format!(" and `host = \"{host}\"`")).unwrap_or_default();
-    format!("`boot.volumes = [{entry}]`, and `[volume.{name}]` with `access = \"{access}\"`{host}")
-}
-
-/// Refuses a change that leaves a database behind. `way_past` says how to overrule that.
-pub(crate) fn check_databases(
+/// Refuses a change that leaves written files behind. Whoever gives up a database gives up the rest too.
+pub(crate) fn check(
     reports: &[Warning],
     cluster: &ClusterState,
     target: &ClusterShape,
-    way_past: &str,
+    allowed: Allowed,
 ) -> Result<(), Refusal> {
     let mut groups = by_group(reports, cluster, target);
-    if let Some(slot) = groups.values().find_map(|files| files.unknown.as_ref()) {
-        let message = format!("cannot tell whether {slot} has a database outside its volumes");
-        let hint =
-            format!("try again; the driver's log has the cause; to go on anyway, {way_past}");
-        return Err(refuse(RefusalKind::Forbidden, message).with_hint(hint));
+    let unknown = groups.values().find_map(|files| files.unknown.clone());
+    groups.retain(|_, files| !files.databases.is_empty() || !files.lacking().is_empty());
+
+    // A node that gave no answer, or too many files to search, may have a database.
+    let may_have_database = unknown.is_some()
+        || groups.values().any(|files| files.is_partial || !files.databases.is_empty());
+    let (hazard, lost) = if may_have_database {
+        (Hazard::DatabaseLeftBehind, "a database")
+    } else {
+        (Hazard::FilesLeftBehind, "files")
+    };
+    if allowed.contains(hazard) {
+        return Ok(());
     }
 
-    // A search that was cut short has found so many files that they must be data.
-    groups.retain(|_, files| {
-        !files.databases.is_empty() || (files.is_partial && !files.lacking().is_empty())
-    });
+    if let Some(slot) = unknown {
+        let message = format!("cannot tell whether {slot} has files outside its volumes");
+        let next_step = "try again; the driver's log has the cause";
+        return Err(Refusal::hazard(hazard, message, Vec::new(), next_step));
+    }
     if groups.is_empty() {
         return Ok(());
     }
 
     let names: Vec<_> = groups.keys().map(|name| name.as_str()).collect();
-    let message = format!("this deploy would leave a database of {} behind", names.join(", "));
-    let advice = report(&groups, target);
-    Err(Refusal::hazard(Hazard::DatabaseLeftBehind, message, advice, "give it a volume"))
+    let message = format!("this deploy would leave {lost} of {} behind", names.join(", "));
+    let next_step = "edit the file, and run `levelhead up`";
+    Err(Refusal::hazard(hazard, message, report(&groups, target), next_step))
 }
 
 /// The lines that list the files of new groups, whose nodes have just got ready.
@@ -179,7 +144,8 @@ pub fn after_first_deploy(
         return Vec::new();
     }
 
-    let mut lines = vec!["warning: the next release will start without these files".to_owned()];
+    let mut lines =
+        vec!["warning: the next deploy will be refused until these files have a place".to_owned()];
     lines.extend(report(&groups, live));
     lines
 }
@@ -206,7 +172,31 @@ fn report(groups: &BTreeMap<&GroupId, GroupFiles>, target: &ClusterShape) -> Vec
             "to keep them, add this to the cluster file; a new volume starts with those files:";
         lines.push(heading.to_owned());
     }
-    [lines, keys, steps].concat()
+    [lines, keys, steps, scratch_lines(groups, target)].concat()
+}
+
+/// The text for the cluster file that gives up the files of `groups`, apart from their databases.
+fn scratch_lines(groups: &BTreeMap<&GroupId, GroupFiles>, target: &ClusterShape) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (name, files) in groups {
+        let lacking = files.lacking();
+        let has_database =
+            |path: &str| files.databases.paths().any(|file| Path::new(file).starts_with(path));
+        let new: Vec<_> = lacking.paths().filter(|path| !has_database(path)).collect();
+        if new.is_empty() {
+            continue;
+        }
+
+        let present = target.settings(name).into_iter().flat_map(|settings| &settings.scratch);
+        let entries: Vec<_> = present.map(String::as_str).chain(new).map(quoted).collect();
+        lines.push(format!("  # in [group.{name}]"));
+        lines.push(format!("  boot.scratch = [{}]", entries.join(", ")));
+    }
+
+    if !lines.is_empty() {
+        lines.insert(0, "or, for those that the program does not need again:".to_owned());
+    }
+    lines
 }
 
 fn summary(files: &GroupFiles) -> String {
@@ -222,20 +212,19 @@ fn summary(files: &GroupFiles) -> String {
     format!("files outside volumes: {lacking}, with the database {databases}")
 }
 
-/// Proposes volumes for the databases of `group`, or else for its largest path. Returns the further steps.
+/// Proposes volumes for the paths of `group`, its databases first. Returns the further steps.
 fn propose<'a>(
     advice: &mut Advice<'a>,
     group: &'a RunNodeGroupSpec,
     files: &GroupFiles,
 ) -> BTreeSet<String> {
     let lacking = files.lacking();
-    let mut paths = BTreeSet::new();
+    let mut paths: Vec<_> = lacking.paths().collect();
     for database in files.databases.paths() {
         let folder = lacking.paths().find(|path| Path::new(database).starts_with(path));
-        paths.insert(folder.unwrap_or(database));
-    }
-    if paths.is_empty() {
-        paths.extend(lacking.largest());
+        let path = folder.unwrap_or(database);
+        paths.retain(|other| *other != path);
+        paths.insert(0, path);
     }
 
     let name = &group.group;
@@ -253,7 +242,7 @@ fn propose<'a>(
         } else if files.is_moving || files.place == Place::Pod {
             steps.insert(format!(
                 "no volume can start with the files of {node}: {save}, give its folder a volume, and \
-                 copy it back after a deploy with --force"
+                 copy it back after a deploy with `--allow`"
             ));
         } else {
             advice.keep(group, files, path);

@@ -25,12 +25,14 @@ pub fn nodes(
             continue;
         }
 
+        let settings = target.settings(&next.group);
         let mut mounts = next.spec.volume_mounts();
         mounts.retain(|mount| !mount.read_only && can_fill(&node.spec, &mount.name, target));
         all.entry(node.spec.provider.clone()).or_default().push(Replaced {
             request: node.request(target.uuid),
             lease: node.stage.lease().cloned(),
             volumes: mounts.iter().filter_map(KeptPath::of).collect(),
+            scratch: settings.map(|settings| settings.scratch.clone()).unwrap_or_default(),
         });
     }
     all

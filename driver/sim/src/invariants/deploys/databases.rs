@@ -1,7 +1,8 @@
-//! Invariants of `deploy.keep_databases`.
+//! Invariants of the refusal that keeps written files.
 
 use checkpoint::model::record::ShapeSource;
 use driver_protocol::RefusalCode;
+use reconciler_core::hazard::Hazard;
 
 use crate::{
     invariants::{
@@ -57,7 +58,7 @@ fn database_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 fn blocks_no_repair(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Refused(refusal) = event else { return Ok(()) };
-    if !matches!(refusal.code, RefusalCode::Hazard { .. }) {
+    if !matches!(refusal.code, RefusalCode::Hazard { code: Hazard::DatabaseLeftBehind, .. }) {
         return Ok(());
     }
 

@@ -66,6 +66,10 @@ pub struct GroupSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub edited_budget: Option<u32>,
+    /// The paths whose files a deploy may leave behind.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub scratch: Vec<String>,
 }
 
 /// Options of an HTTP or TCP probe. A TCP probe uses only `host`.
@@ -120,8 +124,10 @@ impl GroupSettings {
         let probes = self.probes.iter().map(|(kind, options)| (kind.as_str(), options.canon()));
         let surge = self.surge_unless_data.then(|| ("surge-unless-data", Canon::num(1)));
         let trials = self.trials.iter().map(|trial| Canon::text_map(&trial.values));
+        let scratch = self.scratch.iter().map(|path| Canon::text(path));
         let optional = [
             (!self.trials.is_empty()).then(|| ("trials", Canon::list(trials))),
+            (!self.scratch.is_empty()).then(|| ("scratch", Canon::list(scratch))),
             (!is_default(&self.job)).then(|| ("job", self.job.canon())),
             self.autoscale.as_ref().map(|autoscale| ("autoscale", autoscale.canon())),
             self.schedule.as_ref().map(|schedule| ("schedule", schedule.canon())),

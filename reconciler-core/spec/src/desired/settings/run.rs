@@ -80,10 +80,6 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub env_on_server: bool,
-    /// True if a deploy is refused while old nodes have a database outside their volumes.
-    #[doc(hidden)]
-    #[serde(skip_serializing_if = "is_default")]
-    pub keep_databases: bool,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -105,7 +101,6 @@ impl RunSettings {
             atomic,
             strict,
             env_on_server,
-            keep_databases,
             supply,
             restart_budget,
             retention,
@@ -139,9 +134,6 @@ impl RunSettings {
         keys.extend(atomic.then(|| ("deploy.atomic".to_string(), "true".to_string())));
         keys.extend(strict.then(|| ("deploy.strict".to_string(), "true".to_string())));
         keys.extend(env_on_server.then(|| ("deploy.env".to_string(), "\"server\"".to_string())));
-        keys.extend(
-            keep_databases.then(|| ("deploy.keep_databases".to_string(), "true".to_string())),
-        );
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
@@ -164,7 +156,6 @@ const DEFAULT: &RunSettings = &RunSettings {
     atomic: false,
     strict: false,
     env_on_server: false,
-    keep_databases: false,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),

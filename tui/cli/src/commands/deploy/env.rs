@@ -8,13 +8,13 @@ use std::{
 
 use clap::Subcommand;
 use driver_protocol::Edit;
-use reconciler_core::{desired::is_variable_name, redact::MARK};
+use reconciler_core::{desired::is_variable_name, hazard::Allowed, redact::MARK};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 use serde_json::json;
 use tui_change::change::entry;
 use tui_server::{Assignment, RunningCommand, VariablesRequest};
 use tui_session::{
-    args::flags::ChangeFlags,
+    args::{flags::ChangeFlags, inputs::AllowFlag},
     context::Context,
     output::{
         escape,
@@ -38,6 +38,8 @@ pub(crate) enum EnvVerb {
         #[arg(value_name = "NAME[=VALUE]", required = true)]
         assignments: Vec<String>,
         #[command(flatten)]
+        allow: AllowFlag,
+        #[command(flatten)]
         change: ChangeFlags,
     },
     /// Remove variables, and replace the nodes that had them.
@@ -45,6 +47,8 @@ pub(crate) enum EnvVerb {
         /// The variables to remove.
         #[arg(value_name = "NAME", required = true)]
         variables: Vec<String>,
+        #[command(flatten)]
+        allow: AllowFlag,
         #[command(flatten)]
         change: ChangeFlags,
     },
@@ -68,23 +72,24 @@ fn server() -> Result<&'static RunningCommand, Failure> {
 pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
     let server = server()?;
     match verb {
-        EnvVerb::Set { assignments, change } => {
+        EnvVerb::Set { assignments, allow, change } => {
             // The command is repeated in hints, which must not show a secret.
             let shown = assignments.iter().map(|word| {
                 word.split_once('=').map_or(word.clone(), |(name, _)| format!("{name}=VALUE"))
             });
             let words = shown.collect::<Vec<_>>().join(" ");
             let request = VariablesRequest::Assign(parse(&assignments)?);
-            apply(&target.open()?, &request, ["env set", &words], &change).await
+            apply(&target.open()?, &request, ["env set", &words], allow.0, &change).await
         }
-        EnvVerb::Unset { variables, change } => {
+        EnvVerb::Unset { variables, allow, change } => {
             variables
                 .iter()
                 .enumerate()
                 .try_for_each(|(position, name)| check_name(position, name))?;
             let all = variables.iter().map(|name| (name.clone(), Assignment::Unset)).collect();
             let request = VariablesRequest::Assign(all);
-            apply(&target.open()?, &request, ["env unset", &variables.join(" ")], &change).await
+            apply(&target.open()?, &request, ["env unset", &variables.join(" ")], allow.0, &change)
+                .await
         }
         EnvVerb::List => list(server, target.global.json),
         EnvVerb::Export { target: path } => {
@@ -109,6 +114,7 @@ pub(super) async fn apply(
     context: &Context,
     request: &VariablesRequest,
     [verb, arguments]: [&str; 2],
+    allowed: Allowed,
     flags: &ChangeFlags,
 ) -> Outcome {
     let words = format!("{verb} {arguments}");
@@ -117,6 +123,7 @@ pub(super) async fn apply(
         change.notes.iter().for_each(print::note);
         let names = Vec::from_iter(change.names).join(" ");
         change.edit.note.message = Some(format!("{verb} {names}"));
+        change.edit.note.allowed = allowed;
 
         let edit = Edit::Variables(Box::new(change.edit));
         let outcome = entry::run(context, edit, words.trim_end(), &flags.how, &flags.flags).await?;

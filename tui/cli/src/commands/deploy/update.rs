@@ -51,7 +51,9 @@ pub(crate) async fn roll_back(context: &Context, args: Rollback) -> Outcome {
     let Rollback { groups, to, env, change } = args;
     if env {
         let words = ["rollback --env", ""];
-        return super::env::apply(context, &VariablesRequest::Undo, words, &change).await;
+        // Nothing refuses a rollback.
+        let allowed = reconciler_core::hazard::Hazard::ALL.into_iter().collect();
+        return super::env::apply(context, &VariablesRequest::Undo, words, allowed, &change).await;
     }
 
     let names = groups.iter().map(|group| format!(" {group}"));
