@@ -1,13 +1,34 @@
-//! Refuses a deploy whose harm shows in the shapes alone.
+//! Refuses a deploy whose harm shows without asking any node.
 
 use driver_protocol::{Edit, Refusal};
-use reconciler_core::{desired::ClusterShape, release};
+use reconciler_core::{
+    desired::ClusterShape,
+    hazard::Hazard,
+    observed::ClusterState,
+    release::{self, EmptyData},
+};
+
+const EDIT_THE_FILE: &str = "edit the file, and run `levelhead up`";
 
 /// Checks the change from `live` to `target`. Only a file is checked, so nothing here can keep a user
-/// from a rollback or a repair.
-pub(crate) fn check(edit: &Edit, shapes: [&ClusterShape; 2]) -> Result<(), Refusal> {
+/// from a rollback or a repair. `dev` is not checked either.
+pub(crate) fn check(
+    edit: &Edit,
+    observed: &ClusterState,
+    shapes: [&ClusterShape; 2],
+) -> Result<(), Refusal> {
     let Edit::File { shape: file, .. } = edit else { return Ok(()) };
-    check_findings(shapes, file)
+    if file.origin().started_by_dev.is_some() {
+        return Ok(());
+    }
+
+    check_findings(shapes, file)?;
+    if !edit.allows(Hazard::EmptyData)
+        && let Some(empty) = release::empty_data(observed, shapes)
+    {
+        return Err(empty_data_refusal(&empty));
+    }
+    Ok(())
 }
 
 /// Names the first finding, and lists the others of its kind.
@@ -22,5 +43,33 @@ fn check_findings(shapes: [&ClusterShape; 2], file: &ClusterShape) -> Result<(),
             advice.push(line);
         }
     }
-    Err(Refusal::hazard(first.hazard, &first.message, advice, "edit the file, and repeat this"))
+    Err(Refusal::hazard(first.hazard, &first.message, advice, EDIT_THE_FILE))
+}
+
+fn empty_data_refusal(empty: &EmptyData) -> Refusal {
+    let (message, advice) = match empty {
+        EmptyData::OtherVolume { group, old, new } => (
+            format!("`{group}` would get the empty volume `{new}` in place of `{old}`"),
+            format!(
+                "to keep its data, write `{old}` in place of `{new}`, in [volume.{new}] and in [group.{group}]"
+            ),
+        ),
+        EmptyData::NoVolume { group, old, path } => (
+            format!("`{group}` would get an empty {path} in place of the volume `{old}`"),
+            format!(
+                "to keep its data, keep [volume.{old}] and its entry in `boot.volumes` of [group.{group}]"
+            ),
+        ),
+        EmptyData::NoSlotData { group } => (
+            format!("`{group}` would start without the data of its slots"),
+            format!("to keep that data, go on using {{data}} in [group.{group}]"),
+        ),
+        EmptyData::OtherSlots { group, old } => (
+            format!(
+                "`{group}` would start empty, because the data belongs to the slots of `{old}`"
+            ),
+            format!("to keep that data, write [group.{old}] in place of [group.{group}]"),
+        ),
+    };
+    Refusal::hazard(Hazard::EmptyData, message, vec![advice], EDIT_THE_FILE)
 }

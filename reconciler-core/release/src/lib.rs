@@ -12,6 +12,7 @@
 extern crate alloc;
 
 mod atomic;
+mod empty_data;
 mod findings;
 mod migrated;
 mod outcome;
@@ -31,6 +32,7 @@ mod written;
 
 pub use self::{
     atomic::{failed_release, going_back_together, jobs_released_with},
+    empty_data::{EmptyData, empty_data},
     findings::{gets_new_nodes, harmful_findings},
     migrated::{
         jobs_done_on, migrated_release, undone_by, undone_migrations, with_migrations_repeated,

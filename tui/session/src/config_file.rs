@@ -11,6 +11,7 @@ use driver_client::Offline;
 use driver_config::{
     AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, Resolved, Source, Startup,
 };
+use driver_protocol::Refusal;
 use driver_sections::ProviderRegistry;
 use reconciler_core::{
     desired::ClusterShape,
@@ -22,7 +23,7 @@ use tui_text::command_hint::{CommandHints, quoted};
 
 use super::{
     absolute_path::absolute,
-    known_runs::{KnownRun, new_uuid},
+    known_runs::{KnownRun, Remark, new_uuid},
     store,
 };
 use crate::{
@@ -370,6 +371,44 @@ impl ConfigFile {
         reused_note(global, &self.inputs)
     }
 
+    /// The runs that the user may have meant in place of this one.
+    fn other_runs(&self, global: &Global) -> Vec<Remark> {
+        let (Some((run, _)), Some(_)) = (&self.identity, self.inputs.uuid) else {
+            return Vec::new();
+        };
+        if global.state_dir.is_some() || global.driver.attach.is_some() {
+            return Vec::new();
+        }
+
+        // Runs of other names matter only until this one exists, and an overlay is meant to add one.
+        let is_expected = self.applied.is_some() || !self.inputs.overlays.is_empty();
+        let others = KnownRun::all(is_expected.then_some(run));
+        let is_new = self.applied.is_none();
+        others.iter().filter_map(|other| other.remark(&self.path, run, is_new)).collect()
+    }
+
+    /// Refuses to start an empty run in place of the one that the project had before it was moved.
+    pub(crate) fn check_not_moved(&self, global: &Global) -> Result<(), Failure> {
+        let Purpose::Apply(flags) = self.purpose else { return Ok(()) };
+        if self.applied.is_some()
+            || flags.is_development
+            || flags.allowed().contains(Hazard::EmptyData)
+            || remote_command::current().is_some()
+        {
+            return Ok(());
+        }
+
+        for remark in self.other_runs(global) {
+            if let Remark::Moved { fact, choice } = remark {
+                // Commands in a hint would get the flags of the new run.
+                let refusal =
+                    Refusal::hazard(Hazard::EmptyData, "", Vec::new(), "run one of those");
+                return Err(Failure { message: format!("{fact}. {choice}"), ..refusal.into() });
+            }
+        }
+        Ok(())
+    }
+
     /// Tells the user about runs that the file has left behind, and about what `up` carries over.
     pub fn notes(&self, global: &Global) -> Vec<String> {
         let mut notes = Vec::new();
@@ -383,16 +422,7 @@ impl ConfigFile {
         if let Some(exposures) = self.resolved.as_ref().and_then(|file| file.exposures.as_ref()) {
             notes.extend(exposures.views().iter().map(|problem| format!("warning: {problem}")));
         }
-        if let (Some((run, _)), Some(_)) = (&self.identity, self.inputs.uuid)
-            && global.state_dir.is_none()
-            && global.driver.attach.is_none()
-        {
-            // Runs of other names matter only until this one exists, and an overlay is meant to add one.
-            let is_expected = self.applied.is_some() || !self.inputs.overlays.is_empty();
-            let others = KnownRun::all(is_expected.then_some(run));
-            let is_new = self.applied.is_none();
-            notes.extend(others.iter().filter_map(|other| other.warning(&self.path, run, is_new)));
-        }
+        notes.extend(self.other_runs(global).iter().map(ToString::to_string));
         if let (Purpose::Apply(_), Some(live), Some(file)) =
             (self.purpose, self.applied(), self.shape_to_apply())
         {

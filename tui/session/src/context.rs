@@ -163,6 +163,7 @@ impl Context {
         config: ConfigFile,
         loaded: Loaded,
     ) -> Result<Self, Failure> {
+        config.check_not_moved(global)?;
         config.notes(global).iter().for_each(print::note);
         let paths = state_paths(global, &loaded.shape)?;
         // Providers that a verb builds find their documents through this.

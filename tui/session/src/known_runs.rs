@@ -84,9 +84,9 @@ impl KnownRun {
             || (or_may_have && self.shape.groups().any(|group| group.spec.boot.uses_data()))
     }
 
-    /// A warning if this run has nodes or data, and the user probably means it when naming `file`,
-    /// which now leads to the run `name`. `is_new` is true if that run has not been applied yet.
-    pub fn warning(&self, file: &Path, name: &RunName, is_new: bool) -> Option<String> {
+    /// The remark to make if this run has nodes or data, and the user probably means it when naming
+    /// `file`, which now leads to the run `name`. `is_new` is true if that run has not been applied yet.
+    pub fn remark(&self, file: &Path, name: &RunName, is_new: bool) -> Option<Remark> {
         let (origin, run, from) = (self.shape.origin(), &self.shape.run, self.file()?);
         if !origin.found_by_path {
             return None;
@@ -105,7 +105,7 @@ impl KnownRun {
                 } else {
                     format!("`{status}` shows it")
                 };
-                format!("note: this file also has {left} in the run `{run}`; {how}")
+                Remark::SameFile(format!("this file also has {left} in the run `{run}`; {how}"))
             });
         }
         let dir = |file: &Path| file.parent().and_then(|dir| dir.canonicalize().ok());
@@ -118,14 +118,35 @@ impl KnownRun {
             let old = CommandHints::new(&project_file::shown(file), Some(&self.dir));
             let (down, effect) =
                 if has_nodes { ("down", "removes") } else { ("down --volumes", "deletes") };
-            format!(
-                "warning: another run named `{run}` still has {left}. It was started from {}, {what}. \
-                 `{}` moves it to this path, and `{}` {effect} its {left}",
-                quoted(from),
-                old.command("up"),
-                old.command(down)
-            )
+            Remark::Moved {
+                fact: format!(
+                    "another run named `{run}` still has {left}. It was started from {}, {what}",
+                    quoted(from)
+                ),
+                choice: format!(
+                    "`{}` moves it to this path, and `{}` {effect} its {left}",
+                    old.command("up"),
+                    old.command(down)
+                ),
+            }
         })
+    }
+}
+
+/// Another run that the user may have meant.
+pub enum Remark {
+    /// The file has had another `run`.
+    SameFile(String),
+    /// The project was moved or renamed, so a new run would start without its nodes and data.
+    Moved { fact: String, choice: String },
+}
+
+impl std::fmt::Display for Remark {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::SameFile(note) => write!(f, "note: {note}"),
+            Self::Moved { fact, choice } => write!(f, "warning: {fact}. {choice}"),
+        }
     }
 }
 

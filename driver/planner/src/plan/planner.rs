@@ -539,7 +539,7 @@ impl Planner {
         state.refuse_during_rollback(edit, &target)?;
         state.refuse_while_expired(change, now)?;
         state.refuse_older_commit(edit)?;
-        hazards::check(edit, [state.shape, &target])?;
+        hazards::check(edit, state.cluster, [state.shape, &target])?;
         let options =
             if let Edit::File { shape, .. } = edit { Some(&shape.origin().options) } else { None };
         let is_deploy =

@@ -435,13 +435,8 @@ fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
 
     let moved = project.read("cluster.toml").replace("files:media", "files:elsewhere");
     project.put("moved.toml", &moved);
-    assert!(
-        project
-            .0
-            .expect(0, &["plan", "--overlay", "moved.toml"])
-            .out
-            .contains("media will no longer lead")
-    );
+    let plan = ["plan", "--overlay", "moved.toml"];
+    assert!(project.0.expect(0, &plan).out.contains("media will no longer lead"));
 
     project.put("app/needs", "b");
     project.up(0, 3);

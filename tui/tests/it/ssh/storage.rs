@@ -84,7 +84,7 @@ fn a_lost_host_is_forgotten_with_its_volume_once_that_has_a_successor() {
     world.until_state("held");
 
     write_v2(&world, &after);
-    world.expect(72, &["up", "--yes"]);
+    world.expect(72, &["up", "--yes", "--allow", "empty-data"]);
     world.expect(0, &["volume", "restore", "new", "db.tar", "--stop", "--yes"]);
     world.expect(0, &["host", "forget", &dead, "--yes"]);
     assert_eq!(world.expect(0, &["exec", "db-0", "--", "sh", "-c", "cat $DIR/row"]).out, "saved\n");

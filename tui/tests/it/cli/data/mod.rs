@@ -2,6 +2,7 @@
 
 mod backups;
 mod commands;
+mod empty;
 mod retention;
 mod surge;
 mod volume_plans;

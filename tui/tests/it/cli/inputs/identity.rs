@@ -74,7 +74,7 @@ fn data_of_a_run_that_was_moved_while_down_is_reported() {
         site.write("old/cluster.toml", &format!("{IDLE}{data}"));
         site.expect(0, "cd old; levelhead up -y && levelhead down -y");
         let uuid = site.json("cd old; levelhead status")["uuid"].clone();
-        let warning = site.expect(0, "mv old/cluster.toml .; levelhead plan").err;
+        let warning = site.expect(71, "mv old/cluster.toml .; levelhead plan").err;
         assert!(warning.contains("another run named `shop` still has data"), "{warning}");
         let mut commands = warning.split('`').filter(|part| part.starts_with("levelhead "));
         let (adopt, delete) = (commands.next().unwrap(), commands.next().unwrap());

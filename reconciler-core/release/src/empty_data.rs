@@ -1,0 +1,121 @@
+//! Finds a service that a change would give an empty place instead of its data, as a renamed volume does.
+
+use alloc::string::String;
+
+use crate::{
+    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec, VolumeMount},
+    id::{GroupId, ResourceId, ResourceName},
+    observed::ClusterState,
+};
+
+/// The data that a service would no longer get. It stays on disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EmptyData {
+    /// `group` gets the new volume `new` instead of `old`.
+    OtherVolume { group: GroupId, old: ResourceName, new: ResourceName },
+    /// `path` in the nodes of `group` becomes an ordinary folder.
+    NoVolume { group: GroupId, old: ResourceName, path: String },
+    /// `group` stops using its slot data.
+    NoSlotData { group: GroupId },
+    /// `group` takes the place of `old`, to whose slots the data belongs.
+    OtherSlots { group: GroupId, old: GroupId },
+}
+
+/// The first service that would start empty after the change from `live` to `target`.
+pub fn empty_data(
+    observed: &ClusterState,
+    [live, target]: [&ClusterShape; 2],
+) -> Option<EmptyData> {
+    let mut services = live.groups().filter(|old| old.policy.kind == GroupKind::Service);
+    services.find_map(|old| {
+        let new = successor(old, [live, target]).filter(|new| new.count > 0)?;
+        lost_volume(observed, target, [old, new]).or_else(|| lost_slot_data(observed, [old, new]))
+    })
+}
+
+/// The group itself, or else a new one that has its service or runs its program.
+fn successor<'a>(
+    old: &RunNodeGroupSpec,
+    [live, target]: [&'a ClusterShape; 2],
+) -> Option<&'a RunNodeGroupSpec> {
+    if let Some(same) = target.group(&old.group) {
+        return Some(same);
+    }
+
+    let mut added = target.groups().filter(|new| live.group(&new.group).is_none());
+    let found = added.find(|new| {
+        has_service_of(&new.group, &old.group, [live, target]) || same_program(&old.spec, &new.spec)
+    });
+    found.map(|new| &**new)
+}
+
+fn has_service_of(new: &GroupId, old: &GroupId, [live, target]: [&ClusterShape; 2]) -> bool {
+    let mut before = live.services().filter(|(_, service)| service.group == *old);
+    before.any(|(name, was)| {
+        let has_address = |port| port != 0 && port == was.listen.port();
+        target.services().any(|(other, service)| {
+            service.group == *new && (other == name || has_address(service.listen.port()))
+        })
+    })
+}
+
+fn same_program(one: &NodeSpec, other: &NodeSpec) -> bool {
+    let program = |spec: &NodeSpec| spec.boot.command.first().cloned();
+    one.shape.image == other.shape.image && program(one) == program(other)
+}
+
+fn lost_volume(
+    observed: &ClusterState,
+    target: &ClusterShape,
+    [old, new]: [&RunNodeGroupSpec; 2],
+) -> Option<EmptyData> {
+    let exists = |name: &ResourceName| {
+        let record = observed.resource(&ResourceId::volume(name.clone()));
+        record.is_some_and(|record| !record.is_gone())
+    };
+    let is_new = |mount: &VolumeMount| {
+        !exists(&mount.name) && target.volume(&mount.name).is_some_and(|volume| !volume.external)
+    };
+    let mounts = new.spec.volume_mounts();
+
+    for lost in old.spec.volume_mounts() {
+        if lost.read_only || !exists(&lost.name) || mounts.iter().any(|kept| kept.name == lost.name)
+        {
+            continue;
+        }
+
+        let group = new.group.clone();
+        let path = lost.written_path().cloned();
+        let mut in_its_place = mounts.iter().filter(|mount| mount.written_path() == path.as_ref());
+        if let Some(empty) = in_its_place.clone().find(|mount| is_new(mount)) {
+            return Some(EmptyData::OtherVolume { group, old: lost.name, new: empty.name.clone() });
+        }
+        if let Some(path) = path.clone()
+            && in_its_place.next().is_none()
+            && !new.spec.container().mounts.contains_key(&path)
+        {
+            return Some(EmptyData::NoVolume { group, old: lost.name, path });
+        }
+    }
+    None
+}
+
+fn lost_slot_data(
+    observed: &ClusterState,
+    [old, new]: [&RunNodeGroupSpec; 2],
+) -> Option<EmptyData> {
+    let group = new.group.clone();
+    if old.group == new.group {
+        let is_dropped = old.spec.boot.uses_data() && !declares_slot_data(&new.spec);
+        return is_dropped.then_some(EmptyData::NoSlotData { group });
+    }
+
+    let mut nodes = observed.group(&old.group).into_iter().flat_map(|seen| seen.records());
+    let has_data = declares_slot_data(&old.spec)
+        || (old.spec.shape.image.is_some() && nodes.any(|node| node.reported_data()));
+    has_data.then(|| EmptyData::OtherSlots { group, old: old.group.clone() })
+}
+
+fn declares_slot_data(spec: &NodeSpec) -> bool {
+    spec.boot.uses_data() || spec.container().has_data_mount()
+}
