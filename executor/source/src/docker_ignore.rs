@@ -198,6 +198,11 @@ impl DockerIgnore {
         is_excluded
     }
 
+    /// True if a line such as `!NAME` asks for this very file.
+    pub fn asks_for(&self, path: &Path) -> bool {
+        self.0.iter().any(|rule| rule.is_exception && rule.pattern.matches(path))
+    }
+
     /// True for a file that Docker gets, and for a folder that may have one.
     pub(crate) fn admits(&self, root: &Path, entry: &ignore::DirEntry) -> bool {
         let path = entry.path().strip_prefix(root).unwrap_or(entry.path());

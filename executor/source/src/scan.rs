@@ -100,6 +100,41 @@ pub fn looks_secret(path: &Path) -> bool {
     )
 }
 
+/// True for a private key or a private env file. `path` starts at `root`.
+///
+/// A key is known by its content, whatever its name. The files of installed packages are public.
+pub fn is_private(root: &Path, path: &Path) -> bool {
+    // tidy: reads the format of PEM files
+    const KEY_BYTES_MAX: u64 = 32 << 10;
+    if path.iter().any(|part| part == "node_modules" || part == "site-packages") {
+        return false;
+    }
+    let full = root.join(path);
+    let Ok(metadata) = full.symlink_metadata() else { return false };
+    if !metadata.is_file() || metadata.len() == 0 {
+        return false;
+    }
+
+    let is_pem = path.extension().is_some_and(|end| end.eq_ignore_ascii_case("pem"));
+    if (looks_secret(path) && !is_pem) || is_export(&full, &metadata) {
+        return true;
+    }
+    let is_owners = metadata.mode() & 0o044 == 0;
+    if metadata.len() > KEY_BYTES_MAX || !(is_pem || is_owners) {
+        return false;
+    }
+    let is_key = |line: &str| line.starts_with("-----BEGIN ") && line.contains("PRIVATE KEY");
+    fs::read_to_string(full).is_ok_and(|text| text.lines().any(is_key))
+}
+
+/// True if a line such as `!NAME` in a [`IGNORE_FILE`] asks for this very `file`.
+pub fn is_asked_for(file: &Path) -> bool {
+    file.ancestors().skip(1).any(|folder| {
+        let (rules, _unreadable) = ignore::gitignore::Gitignore::new(folder.join(IGNORE_FILE));
+        rules.matched(file, false).is_whitelist()
+    })
+}
+
 /// True for a file from `env export`. Only files with its mode are read.
 pub fn is_export(path: &Path, metadata: &Metadata) -> bool {
     // tidy: reads the format of an export

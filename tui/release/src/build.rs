@@ -28,7 +28,7 @@ use tui_session::{
     },
 };
 
-use crate::{build_context::BuildContext, machines::Machines, working_copy::WorkingCopy};
+use crate::{build_context::BuildContext, machines::Machines, unfit, working_copy::WorkingCopy};
 
 /// The number of digits of an image's id that its tag has.
 const TAG_LEN: usize = 32;
@@ -117,6 +117,14 @@ impl<'a> Builder<'a> {
             }
             content => content.ok(),
         };
+        let file = self.context.config.resolved.as_ref();
+        let examined = BuildContext::new(&self.copy.base, build, file).examine();
+        let (found, remarks) = examined.map_err(failed("build", Exit::Invalid))?;
+        // The code that runs already is not refused, so that `up` can repair its nodes.
+        if content.is_none() || self.deployed_context(name) != content.as_ref() {
+            unfit::check(self.context, &format!("build context `{}`", build.context), &found)?;
+        }
+
         let platform = job.platform.as_ref().map(|platform| format!(" for {platform}"));
         print::note(format!("building the image of {name}{}", platform.unwrap_or_default()));
         // With the containerd image store, the id that a build reports may not name the image.
@@ -140,8 +148,7 @@ impl<'a> Builder<'a> {
             check_platform(&job, &image, wanted).map_err(failed("use", Exit::Refused))?;
         }
         // After the build, whose output would bury them.
-        let file = self.context.config.resolved.as_ref();
-        for remark in BuildContext::new(&self.copy.base, build, file).remarks() {
+        for remark in remarks {
             if self.remarks.insert(remark.clone()) {
                 print::note(remark);
             }
@@ -155,6 +162,13 @@ impl<'a> Builder<'a> {
         note.contexts.extend(content.map(|content| (image.clone(), content)));
         self.done.push((job, image.clone()));
         Ok(image)
+    }
+
+    /// The id of the context from which the running image of `group` was built.
+    fn deployed_context(&self, group: &GroupId) -> Option<&String> {
+        let live = self.context.config.applied()?;
+        let running = live.group(group).filter(|running| running.count > 0)?;
+        live.origin().releases.contexts.get(running.spec.shape.image.as_ref()?)
     }
 
     /// Builds the images whose `tag` the Dockerfile of `name` uses.

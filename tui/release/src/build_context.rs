@@ -19,6 +19,7 @@ use reconciler_core::tree::CollectTree as _;
 use crate::{
     folder::{by_folder, list},
     git::{GitError, Tracked},
+    unfit::Unfit,
 };
 
 /// These also cover an env file that is created later, such as that of staging.
@@ -70,37 +71,40 @@ impl BuildContext {
         self.tracked.as_ref().is_ok_and(|tracked| tracked.files.contains(path))
     }
 
-    fn is_secret(&self, path: &Path) -> bool {
-        let full = self.root.join(path);
-        let is_export = || full.metadata().is_ok_and(|metadata| scan::is_export(&full, &metadata));
-        self.private.contains(path)
-            || (!self.is_tracked(path) && (looks_secret(path) || is_export()))
+    /// True for a file that refuses a build. Every clone has the files that git tracks.
+    fn is_private(&self, path: &Path) -> bool {
+        !self.is_tracked(path)
+            && (self.private.contains(path) || scan::is_private(&self.root, path))
     }
 
-    /// The lines to show with a plan.
-    pub(crate) fn remarks(&self) -> Vec<String> {
-        let start = format!("warning: build context `{}`", self.name);
-        let ignore_file = self.ignore_file();
-        let files = match DockerIgnore::read(&ignore_file) {
-            Ok(rules) => rules.files(&self.root),
-            Err(error) => return vec![format!("{start} may have secrets: {error}")],
-        };
-        let ignore_file = self.shown(&ignore_file);
-        let (mut secrets, mut others): (Vec<_>, Vec<_>) =
-            files.iter().map(PathBuf::as_path).partition(|path| self.is_secret(path));
-        // The test keys of installed packages must not push `.env` off the line.
-        secrets.sort_by_key(|path| path.iter().count());
-        let mut lines = Vec::new();
-        if let Some(paths) = list(secrets) {
-            lines.push(format!(
-                "{start} has files that look like secrets: {paths}; the image can get them unless \
-                 {ignore_file} names them"
-            ));
+    /// True for a file that gets a rule. It may still be empty.
+    fn is_secret(&self, path: &Path) -> bool {
+        self.private.contains(path)
+            || self.is_private(path)
+            || (!self.is_tracked(path) && looks_secret(path))
+    }
+
+    /// The reasons not to build from the folder, and the lines to show with a plan.
+    pub(crate) fn examine(&self) -> io::Result<(Vec<Unfit>, Vec<String>)> {
+        let rules = DockerIgnore::read(&self.ignore_file())?;
+        let files = rules.files(&self.root);
+        let ignore_file = self.shown(&self.ignore_file());
+        let (mut private, mut others): (Vec<_>, Vec<_>) =
+            files.iter().map(PathBuf::as_path).partition(|path| self.is_private(path));
+
+        let mut unfit = Vec::new();
+        private.retain(|path| !rules.asks_for(path));
+        if !private.is_empty() {
+            unfit.push(Unfit::Private {
+                rules: private.iter().map(|path| Pattern::escape(path)).collect(),
+                files: private.into_iter().map(Path::to_owned).collect(),
+                ignore_file: ignore_file.clone(),
+            });
         }
-        lines.extend(
-            crate::folder::lfs_pointers(&self.root, others.iter().copied())
-                .map(|remark| format!("{start} {remark}")),
-        );
+        unfit.extend(crate::folder::lfs_pointers(&self.root, others.iter().copied()));
+
+        let start = format!("warning: build context `{}`", self.name);
+        let mut lines = Vec::new();
         others.retain(|path| !self.is_tracked(path) && !path.ends_with(DockerIgnore::FILE));
         match &self.tracked {
             Ok(tracked) => lines.extend(list(by_folder(&others, tracked)).map(|paths| {
@@ -111,7 +115,7 @@ impl BuildContext {
             Err(GitError::NoRepository) => {}
             Err(error) => lines.push(format!("{start} may have untracked files; {error}")),
         }
-        lines
+        Ok((unfit, lines))
     }
 
     /// The rules that the ignore file lacks. A new file that git does not ignore may be code that is
@@ -128,10 +132,11 @@ impl BuildContext {
             // Frameworks such as Symfony read their defaults from a committed `.env`.
             let is_default = self.is_tracked(path) && general.excludes(path);
             let stays = !self.is_secret(path) || is_default || wanted.copies(path);
-            match (stays, general.excludes(path)) {
-                (true, true) => rules.push(format!("!{}", Pattern::escape(path))),
-                (false, false) => rules.push(Pattern::escape(path)),
-                (true, false) | (false, true) => {}
+            let is_unnamed = self.is_private(path) && !present.asks_for(path);
+            if stays && (general.excludes(path) || is_unnamed) {
+                rules.push(format!("!{}", Pattern::escape(path)));
+            } else if !stays && !general.excludes(path) {
+                rules.push(Pattern::escape(path));
             }
         }
         rules.extend(
@@ -296,18 +301,20 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_names_the_secrets_and_untracked_files_that_docker_gets() {
+    fn a_secret_that_docker_gets_is_unfit_and_untracked_files_are_named() {
         let dir = project(
             "git init -q; mkdir app dump; touch app/main test.key; printf '.env\ndump' > .gitignore
-             echo .env > .dockerignore; git add .; touch .env app/.env dump/a new",
+             echo .env > .dockerignore; git add .; touch dump/a new; echo A=1 | tee .env app/.env",
         );
-        let remarks = BuildContext::new(dir.path(), &build(), None).remarks();
+        let examine = || BuildContext::new(dir.path(), &build(), None).examine().unwrap();
+        let (unfit, remarks) = examine();
+        let [Unfit::Private { rules, .. }] = &unfit[..] else { panic!("{unfit:?}") };
+        assert_eq!(rules, &["app/.env"]);
         let facts: Vec<_> = remarks.iter().map(|line| line.split(';').next().unwrap()).collect();
-        let expected = [
-            "warning: build context `.` has files that look like secrets: app/.env",
-            "warning: build context `.` has untracked files: dump/, new",
-        ];
-        assert_eq!(facts, expected);
+        assert_eq!(facts, ["warning: build context `.` has untracked files: dump/, new"]);
+
+        fs::write(dir.path().join(DockerIgnore::FILE), ".env\n!app/.env").unwrap();
+        assert_eq!(examine().0, []);
     }
 
     #[test]

@@ -6,10 +6,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_source::scan::{self, IGNORE_FILE, Listing, looks_secret};
+use executor_source::{
+    docker_ignore::Pattern,
+    scan::{self, IGNORE_FILE, Listing},
+};
 use reconciler_core::tree::CollectTree as _;
 
-use crate::git::{self, GitError, Tracked};
+use crate::{
+    git::{self, GitError, Tracked},
+    unfit::Unfit,
+};
 
 /// The most paths that one remark names.
 const NAMED: usize = 8;
@@ -37,33 +43,52 @@ impl Folder {
     /// The lines to show with a plan. `name` is the folder as the file has it.
     pub(crate) fn remarks(&self, name: &str) -> Vec<String> {
         let mut lines = Vec::new();
-        let mut untracked: Vec<&Path> = self.listing.paths().collect();
         match &self.tracked {
-            Ok(tracked) => {
-                untracked.retain(|path| !tracked.files.contains(*path));
-                lines = self.remarks_of_git(name, tracked, &untracked);
-            }
+            Ok(tracked) => lines = self.remarks_of_git(name, tracked, &self.untracked()),
             Err(GitError::NoRepository) => {}
             Err(error) => lines.push(format!(
                 "warning: source `{name}` lacks any tracked file that .gitignore matches; {error}"
             )),
         }
-        lines.extend(
-            lfs_pointers(&self.path, self.listing.paths())
-                .map(|remark| format!("warning: source `{name}` {remark}")),
-        );
         if let Some(paths) = list(self.listing.outside_links()) {
             lines.push(format!(
                 "warning: source `{name}` has links that leave it: {paths}; their targets are not sent"
             ));
         }
-        if let Some(paths) = list(untracked.into_iter().filter(|path| looks_secret(path))) {
-            lines.push(format!(
-                "warning: source `{name}` has untracked files that look like secrets: {paths}; \
-                 they are sent unless .gitignore or {IGNORE_FILE} names them"
-            ));
-        }
         lines
+    }
+
+    /// Outside a repository, that is every file.
+    fn untracked(&self) -> Vec<&Path> {
+        let is_tracked =
+            |path| self.tracked.as_ref().is_ok_and(|tracked| tracked.files.contains(path));
+        self.listing.paths().filter(|path| !is_tracked(*path)).collect()
+    }
+
+    /// The reasons not to ship the folder. `name` is the folder as the file has it.
+    pub(crate) fn unfit(&self, name: &str) -> Vec<Unfit> {
+        let mut found = Vec::new();
+        let root = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
+        let mut private = self.untracked();
+        private
+            .retain(|path| scan::is_private(&root, path) && !scan::is_asked_for(&root.join(path)));
+        if !private.is_empty() {
+            found.push(Unfit::Private {
+                rules: private.iter().map(|path| format!("/{}", Pattern::escape(path))).collect(),
+                files: private.into_iter().map(Path::to_owned).collect(),
+                ignore_file: scan::normalized(&Path::new(name).join(IGNORE_FILE))
+                    .display()
+                    .to_string(),
+            });
+        }
+
+        let submodules = self.tracked.iter().flat_map(|tracked| &tracked.unfetched_submodules);
+        let missing: Vec<_> = submodules.filter(|path| self.listing.has(path)).cloned().collect();
+        if !missing.is_empty() {
+            found.push(Unfit::UnfetchedSubmodules(missing));
+        }
+        found.extend(lfs_pointers(&self.path, self.listing.paths()));
+        found
     }
 
     fn remarks_of_git(&self, name: &str, tracked: &Tracked, untracked: &[&Path]) -> Vec<String> {
@@ -82,22 +107,15 @@ impl Folder {
         if let Some(paths) = list(by_folder(untracked, tracked)) {
             lines.push(format!("source `{name}` has untracked files: {paths}"));
         }
-        let submodules = tracked.unfetched_submodules.iter();
-        if let Some(paths) = list(submodules.filter(|path| self.listing.has(path))) {
-            lines.push(format!(
-                "warning: source `{name}` has submodules that are not fetched: {paths}; \
-                 run `git submodule update --init --recursive`"
-            ));
-        }
         lines
     }
 }
 
-/// The end of a warning about those `files` of `root` whose content Git LFS has not fetched.
+/// Those `files` of `root` whose content Git LFS has not fetched.
 pub(crate) fn lfs_pointers<'a>(
     root: &Path,
     files: impl Iterator<Item = &'a Path>,
-) -> Option<String> {
+) -> Option<Unfit> {
     // tidy: reads the files of Git LFS
     let files: Vec<_> = files.collect();
     let root = std::path::absolute(root.join(".")).unwrap_or_default();
@@ -113,7 +131,8 @@ pub(crate) fn lfs_pointers<'a>(
         path.metadata().is_ok_and(|file| file.is_file() && file.len() < 1_024)
             && fs::read(path).is_ok_and(|bytes| bytes.starts_with(b"version https://git-lfs."))
     });
-    Some(format!("has Git LFS pointers in place of files: {}; run `git lfs pull`", list(pointers)?))
+    let pointers: Vec<_> = pointers.map(Path::to_owned).collect();
+    (!pointers.is_empty()).then_some(Unfit::LfsPointers(pointers))
 }
 
 /// Like `git status`, this names a folder in place of its files if none of them is tracked.
@@ -144,10 +163,12 @@ pub(crate) fn list(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<
 mod tests {
     use std::{path::Path, process::Command};
 
-    use super::{Folder, looks_secret};
+    use executor_source::scan::looks_secret;
 
-    /// Runs `script` in the folder `app` of a new repository. Returns its files and remarks.
-    fn read(script: &str) -> (String, Vec<String>) {
+    use super::{Folder, Unfit};
+
+    /// Runs `script` in the folder `app` of a new repository, and examines that folder.
+    fn examine<T>(script: &str, examine: impl Fn(&Folder) -> T) -> T {
         let dir = tempfile::tempdir().unwrap();
         let start = "commit() { git add -f .; git -c user.name=t -c user.email=t@example.com commit -qm x; }
                      git init -q; mkdir app; cd app";
@@ -156,8 +177,43 @@ mod tests {
         assert!(shell.current_dir(&dir).status().unwrap().success());
         let app = dir.path().join("app");
         let folder = Folder::read(app.clone(), &[app.join("lib/private")]).unwrap();
-        let files: Vec<_> = folder.listing.paths().map(Path::to_string_lossy).collect();
-        (files.join(" "), folder.remarks("app"))
+        examine(&folder)
+    }
+
+    /// Returns the folder's files and remarks.
+    fn read(script: &str) -> (String, Vec<String>) {
+        examine(script, |folder| {
+            let files: Vec<_> = folder.listing.paths().map(Path::to_string_lossy).collect();
+            (files.join(" "), folder.remarks("app"))
+        })
+    }
+
+    #[test]
+    fn private_files_are_unfit_until_an_ignore_file_names_them() {
+        let script = "echo A=1 > .env.test; commit; mkdir tls node_modules
+             pem() { echo \"-----BEGIN $1-----\" > $2; }
+             pem 'PRIVATE KEY' tls/site.pem; pem CERTIFICATE tls/ca.pem; pem 'PRIVATE KEY' node_modules/a.pem
+             pem 'OPENSSH PRIVATE KEY' deploy; chmod 600 deploy; echo A=1 > .env.production; touch empty.env";
+        let found = examine(script, |folder| folder.unfit("app"));
+        let [Unfit::Private { rules, ignore_file, .. }] = &found[..] else { panic!("{found:?}") };
+        assert_eq!(rules, &["/.env.production", "/deploy", "/tls/site.pem"]);
+        assert_eq!(ignore_file, "app/.levelheadignore");
+
+        let named = "printf '%s\\n' /.env.production '!/deploy' '!tls/' > .levelheadignore";
+        let found = examine(&format!("{script}\n{named}"), |folder| folder.unfit("app"));
+        let [Unfit::Private { rules, .. }] = &found[..] else { panic!("{found:?}") };
+        assert_eq!(rules, &["/tls/site.pem"]);
+    }
+
+    #[test]
+    fn a_submodule_or_a_large_file_that_is_not_fetched_is_unfit() {
+        let script = "mkdir theme; (cd theme; git init -q; touch c; commit); commit; rm -rf theme/.git theme/c
+             echo '*.bin filter=lfs' > .gitattributes; echo 'version https://git-lfs.example/spec' > a.bin";
+        let expected = [
+            Unfit::UnfetchedSubmodules(vec!["theme".into()]),
+            Unfit::LfsPointers(vec!["a.bin".into()]),
+        ];
+        assert_eq!(examine(script, |folder| folder.unfit("app")), expected);
     }
 
     #[test]
@@ -184,9 +240,7 @@ mod tests {
         let expected = [
             "source `app` has uncommitted changes: gone, src/a b",
             "source `app` has untracked files: new/, src/c",
-            "warning: source `app` has submodules that are not fetched: theme",
             "warning: source `app` has links that leave it: absolute, src/up",
-            "warning: source `app` has untracked files that look like secrets: new/deep/.env.local",
         ];
         assert_eq!(facts, expected);
     }

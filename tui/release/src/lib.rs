@@ -25,6 +25,7 @@ mod runtimes;
 pub mod servers;
 mod ship;
 mod undeployed;
+mod unfit;
 mod working_copy;
 
 pub use build_context::keep_out_of_images;

@@ -18,7 +18,7 @@ use tui_session::{
     },
 };
 
-use crate::{build::Builder, git, idle, machines::Machines, working_copy::WorkingCopy};
+use crate::{build::Builder, git, idle, machines::Machines, unfit, working_copy::WorkingCopy};
 
 /// The purpose of an edit.
 #[derive(Clone, Copy, Debug)]
@@ -146,6 +146,10 @@ fn snapshots(
             folder.remarks(dir).iter().for_each(print::note);
             crate::data_sets::name_ignored(copy, file, dir, &folder.listing);
             let snapshot = copy.store.capture(&folder.listing, mode).map_err(refuse)?;
+            // The code that runs already is not refused, so that `up` can repair its nodes.
+            if !is_deployed(context, file, dir, &snapshot.id()) {
+                unfit::check(context, &format!("source `{dir}`"), &folder.unfit(dir))?;
+            }
             taken.insert(dir.clone(), snapshot);
         }
         let Some(snapshot) = taken.get(dir) else { continue };
@@ -172,6 +176,17 @@ fn snapshots(
         specs.insert(group.group.clone(), spec);
     }
     Ok(specs)
+}
+
+/// True if every group of `file` with the source `dir` runs the snapshot `id` already.
+fn is_deployed(context: &Context, file: &ClusterShape, dir: &str, id: &str) -> bool {
+    let Some(live) = context.config.applied() else { return false };
+    let mut users =
+        file.groups().filter(|group| group.spec.source().is_some_and(|source| source.dir == dir));
+    users.all(|group| {
+        let running = live.group(&group.group).filter(|old| old.count > 0);
+        running.and_then(|old| old.spec.source()?.snapshot).is_some_and(|snapshot| snapshot == id)
+    })
 }
 
 fn refusal(group: &RunNodeGroupSpec, what: &str, error: &io::Error) -> Failure {

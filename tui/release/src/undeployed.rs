@@ -80,7 +80,8 @@ pub fn source_remarks(context: &Context) -> Vec<String> {
     let file = context.config.resolved.as_ref();
     let builds = file.into_iter().flat_map(|file| file.builds.values());
     let of_builds: BTreeSet<_> = builds
-        .flat_map(|build| BuildContext::new(&copy.base, build, file).remarks())
+        .flat_map(|build| BuildContext::new(&copy.base, build, file).examine())
+        .flat_map(|(_unfit, remarks)| remarks)
         .collect_tree();
     dirs.iter().flat_map(remarks).chain(of_builds).collect()
 }

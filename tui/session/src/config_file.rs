@@ -267,6 +267,11 @@ impl ConfigFile {
         Err(Failure::new(Exit::Journal, text).hint(hint))
     }
 
+    /// True if the user has overridden the check for `hazard`.
+    pub fn allows(&self, hazard: Hazard) -> bool {
+        matches!(self.purpose, Purpose::Apply(flags) if flags.allowed().contains(hazard))
+    }
+
     /// True if the verb plans or applies the file.
     pub(super) const fn is_being_applied(&self) -> bool {
         matches!(self.purpose, Purpose::Apply(_))
@@ -392,7 +397,7 @@ impl ConfigFile {
         let Purpose::Apply(flags) = self.purpose else { return Ok(()) };
         if self.applied.is_some()
             || flags.is_development
-            || flags.allowed().contains(Hazard::EmptyData)
+            || self.allows(Hazard::EmptyData)
             || remote_command::current().is_some()
         {
             return Ok(());

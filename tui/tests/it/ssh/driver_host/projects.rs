@@ -34,9 +34,11 @@ fn a_static_site_hides_its_secrets_and_its_database_is_restored_by_one_command()
     ada.write("logo.png", "version https://git-lfs.invalid/spec/v1\n");
     init(&rig, &ada, "--host deploy@10.77.0.11 --with postgres", "");
     assert_has(
-        &ada.expect(0, "levelhead up --yes").err,
-        &["LFS pointers in place of files: logo.png"],
+        &ada.expect(71, "levelhead up --yes").err,
+        &["LFS pointers in place of files: logo.png", "--allow incomplete-source"],
     );
+    ada.write("logo.png", "a picture");
+    ada.expect(0, "levelhead up --yes");
     assert_eq!(ada.expect(0, GET).out, "welcome");
     for name in ["cluster.env", "cluster.toml", ".gitignore"] {
         ada.expect(22, &format!("{GET}/{name}"));
