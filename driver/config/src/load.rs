@@ -335,6 +335,7 @@ fn root_settings(
         check_fit(root, shape, &support, agents.is_loopback(), out);
         if out.is_empty() {
             crate::validate::ignored_keys::check(root, shape, &providers, out);
+            crate::validate::unpriced::check(root, shape, (&providers, registry), out);
         }
     }
     match shape.map(|shape| initial.apply(shape)) {

@@ -15,6 +15,7 @@ use executor_secret::{
 };
 use executor_util::placeholder::EMBEDDED_PREFIX;
 use reconciler_core::redact::ends_as_secret;
+use reconciler_core::{hazard::Hazard, id::GroupId};
 use toml::de::DeValue;
 
 use super::{
@@ -82,6 +83,8 @@ pub(super) struct Filler {
     pub(super) filled: Vec<(Range<usize>, String)>,
     /// The places of the strings that could not be filled.
     pub(super) failed: Vec<Range<usize>>,
+    /// The group whose strings are being filled.
+    group: Option<GroupId>,
     /// The secrets of the current group.
     pub(super) node: NodeEnv,
     pub(super) bytes: usize,
@@ -106,6 +109,7 @@ impl Filler {
             files: Vec::new(),
             filled: Vec::new(),
             failed: Vec::new(),
+            group: None,
             node: NodeEnv::default(),
             environment: Environment::default(),
             bytes: 0,
@@ -119,7 +123,8 @@ impl Filler {
             self.environment.wiring.note_key(path, value);
         }
         if let DeValue::Table(table) = value.get_mut() {
-            if let ["group", _] = path {
+            if let ["group", name] = path {
+                self.group = name.parse().ok();
                 if self.expansion.refusal.is_none() {
                     self.group(table, path, out);
                 }
@@ -318,8 +323,14 @@ impl Filler {
             {
                 let message =
                     format!("`{{{}}}` is not a placeholder and is left as it is", found.name);
-                let hint = format!("did you mean `{{{near}}}`?");
-                out.warn(Diagnostic::new(span.clone(), message).hint(hint));
+                let hint = format!(
+                    "did you mean `{{{near}}}`? For the text itself, write `{{brace}}{}}}`",
+                    found.name
+                );
+                let problem = Diagnostic::new(span.clone(), message).hint(hint);
+                if let Some(group) = &self.group {
+                    out.refuse_group(group, Hazard::UnknownPlaceholder, problem);
+                }
             }
         }
     }

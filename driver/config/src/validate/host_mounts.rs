@@ -17,6 +17,7 @@ use executor_plugin::{OptionProblem, ProviderOptions};
 use executor_source::scan::normalized;
 use reconciler_core::{
     desired::{MountSource, NodeSpec},
+    hazard::Hazard,
     id::GroupId,
 };
 
@@ -177,7 +178,7 @@ pub(super) fn exposures(options: &ProviderOptions, spec: &NodeSpec) -> Vec<Optio
     problems.collect()
 }
 
-/// Returns the relative mounts that expose keys, and warns of the other faults in `out`.
+/// Returns the relative mounts that expose keys, and reports the other faults in `out`.
 pub(crate) fn check(
     root: &Section<'_>,
     loaded: &Loaded,
@@ -194,10 +195,12 @@ pub(crate) fn check(
         for (source, fault) in starts.flat_map(|start| layout.faults(&group.spec, start)) {
             let span = span_of(root, &group.group, &source);
             let found = Diagnostic::new(span, fault.message(&source)).hint(fault.hint());
-            if fault == Fault::ExposesKeys {
-                refused.push(found);
-            } else {
-                out.warn(found);
+            match fault {
+                Fault::ExposesKeys => refused.push(found),
+                Fault::NamesKeys => out.warn(found),
+                Fault::SharedByRuns | Fault::NotSent => {
+                    out.refuse_group(&group.group, Hazard::SharedMount, found);
+                }
             }
         }
     }

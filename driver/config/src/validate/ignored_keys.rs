@@ -1,4 +1,4 @@
-//! Warns of the keys that a provider accepts and does not carry out.
+//! Reports the keys that a provider accepts and does not carry out.
 
 use driver_sections::provider::Providers;
 use driver_syntax::{
@@ -8,6 +8,7 @@ use driver_syntax::{
 };
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, MountSource, RunNodeGroupSpec},
+    hazard::Hazard,
     id::GroupId,
 };
 use toml::de::DeValue;
@@ -29,23 +30,30 @@ pub(crate) fn check(
     for group in shape.groups() {
         let Some(written) = table("group", group.group.as_str()) else { continue };
         let kinds = kinds_of(&group.group);
-        check_table(written.get_ref(), &keys::GROUP, &kinds, out);
-        if kinds.contains(&"kubernetes") {
-            for (message, hint) in [lost_data(group), bare_pods(shape, group)].into_iter().flatten()
-            {
-                out.warn(Diagnostic::new(written.span(), message).hint(hint));
-            }
+        let user = User { group: Some(&group.group), kinds: &kinds };
+        check_table(written.get_ref(), &keys::GROUP, user, out);
+        if !kinds.contains(&"kubernetes") {
+            continue;
+        }
+
+        let problem = |(message, hint)| Diagnostic::new(written.span(), message).hint(hint);
+        if let Some(lost) = lost_data(group) {
+            out.refuse_group(&group.group, Hazard::DataNotKept, problem(lost));
+        }
+        if let Some(bare) = bare_pods(shape, group) {
+            out.warn(problem(bare));
         }
     }
     for (id, spec) in shape.resources() {
         let Some(written) = table(id.kind.as_str(), id.name.as_str()) else { continue };
         let own = Vec::from_iter(spec.provider().and_then(provider_kind));
         if let Some(service) = spec.as_service() {
-            check_table(written.get_ref(), &keys::SERVICE, &kinds_of(&service.group), out);
+            let user = User { group: Some(&service.group), kinds: &kinds_of(&service.group) };
+            check_table(written.get_ref(), &keys::SERVICE, user, out);
         } else if spec.as_volume().is_some() {
-            check_table(written.get_ref(), &keys::VOLUME, &own, out);
+            check_table(written.get_ref(), &keys::VOLUME, User { group: None, kinds: &own }, out);
         } else {
-            check_table(written.get_ref(), &keys::NETWORK, &own, out);
+            check_table(written.get_ref(), &keys::NETWORK, User { group: None, kinds: &own }, out);
         }
     }
     // `[ingress]` has an effect if any site uses it.
@@ -58,11 +66,19 @@ pub(crate) fn check(
     if kinds.len() == 1
         && let Some(written) = root.raw("ingress")
     {
-        check_table(written.get_ref(), &keys::INGRESS, &kinds, out);
+        check_table(written.get_ref(), &keys::INGRESS, User { group: None, kinds: &kinds }, out);
     }
 }
 
-fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out: &mut Report) {
+/// The group that a table is for, if it has one, and the kinds of its providers.
+#[derive(Clone, Copy)]
+struct User<'a> {
+    group: Option<&'a GroupId>,
+    kinds: &'a [&'a str],
+}
+
+fn check_table(written: &DeValue<'_>, schema: &TableSchema, user: User<'_>, out: &mut Report) {
+    let kinds = user.kinds;
     for (name, value) in written.as_table().into_iter().flatten() {
         let Some(key) = schema.key(name.get_ref()) else { continue };
         let Some(rule) = key.support else { continue };
@@ -73,38 +89,40 @@ fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out:
             continue;
         }
         let Some(kind) =
-            kinds.iter().find(|kind| matches!(rule.level(kind), Some(Level::Warned | Level::No)))
+            kinds.iter().find(|kind| matches!(rule.level(kind), Some(Level::Ignored | Level::No)))
         else {
-            check_value(value.get_ref(), &key.value, kinds, out);
+            check_value(value.get_ref(), &key.value, user, out);
             continue;
         };
-        let verdict = if rule.level(kind) == Some(Level::Warned) {
-            "has no effect"
-        } else {
-            "is not supported"
-        };
+        let is_ignored = rule.level(kind) == Some(Level::Ignored);
+        let verdict = if is_ignored { "has no effect" } else { "is not supported" };
         let message = format!("`{}` {verdict} on `{kind}`: {}", key.name, rule.reason);
         let diagnostic = Diagnostic::new(value.span(), message).hint(rule.advice);
 
         // Every plan would refuse it.
         if *rule == keys::support::GATEWAY && kinds.len() == 1 {
             out.push(diagnostic);
-        } else {
+        } else if !is_ignored || *rule == keys::support::GATEWAY_SETUP {
+            // A site that moves to a cluster still needs its gateway's keys.
             out.warn(diagnostic);
+        } else if let Some(group) = user.group {
+            out.refuse_group(group, Hazard::IgnoredKey, diagnostic);
+        } else {
+            out.refuse(Hazard::IgnoredKey, diagnostic);
         }
     }
 }
 
-fn check_value(written: &DeValue<'_>, expected: &Type, kinds: &[&str], out: &mut Report) {
+fn check_value(written: &DeValue<'_>, expected: &Type, user: User<'_>, out: &mut Report) {
     if let Type::Table(schema) = expected {
-        check_table(written, schema, kinds, out);
+        check_table(written, schema, user, out);
     } else if let Type::Either(choices) = expected {
         for choice in *choices {
-            check_value(written, choice, kinds, out);
+            check_value(written, choice, user, out);
         }
     } else if let Type::List(inner) | Type::Several(inner) = expected {
         for item in written.as_array().into_iter().flatten() {
-            check_value(item.get_ref(), inner, kinds, out);
+            check_value(item.get_ref(), inner, user, out);
         }
     }
 }
@@ -125,7 +143,7 @@ fn bare_pods(shape: &ClusterShape, group: &RunNodeGroupSpec) -> Option<(String, 
     ))
 }
 
-/// The warning and the advice for a group of Pods that has slot data.
+/// The message and the advice for a group of Pods that has slot data.
 fn lost_data(group: &RunNodeGroupSpec) -> Option<(String, String)> {
     let name = &group.group;
     let mut mounts = group.spec.container().mounts.into_iter();

@@ -5,3 +5,4 @@ pub(crate) mod host_mounts;
 pub(crate) mod ignored_keys;
 pub(crate) mod provider_errors;
 pub(crate) mod provider_support;
+pub(crate) mod unpriced;

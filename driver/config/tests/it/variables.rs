@@ -160,9 +160,10 @@ fn version_2_warns_where_version_1_refuses() {
     let words = ["{prot}", "{print}", "{brace}port}", "{{brace}end}}", "{brace}port: 80}"];
     assert_eq!(project.boot().command[1..6], words);
     let warnings: Vec<_> = project.resolved().warnings.iter().map(ToString::to_string).collect();
-    assert!(warnings[0].ends_with("left as it is; did you mean `{port}`?"), "{warnings:?}");
+    let hazards: Vec<_> = project.resolved().hazards.iter().map(ToString::to_string).collect();
+    assert!(hazards[0].contains("left as it is; did you mean `{port}`?"), "{hazards:?}");
     assert_eq!(warnings.iter().filter(|it| it.contains("stored in the journal")).count(), 3);
-    assert_eq!(warnings.len(), 4);
+    assert_eq!((warnings.len(), hazards.len()), (3, 1));
     let rendered = render(&project.source, &project.inputs, &registry()).unwrap();
     assert!(rendered.contains("pg://u:[redacted]@db"), "{rendered}");
     assert!(!format!("{rendered}{warnings:?}").contains("hunter"), "{rendered}");

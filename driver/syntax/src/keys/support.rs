@@ -1,8 +1,8 @@
 //! The ways in which the built-in providers treat a key. Each key of a group or a resource names one.
 //!
-//! The warnings of `validate` and the manual's table of providers come from these rules.
+//! The findings of `validate` and the manual's table of providers come from these rules.
 
-use Level::{No, Partly, Warned, Yes};
+use Level::{Ignored, No, Partly, Yes};
 
 pub const PROVIDERS: [&str; 6] = ["process", "docker", "ssh", "kubernetes", "vast", "exec"];
 
@@ -12,8 +12,8 @@ pub enum Level {
     Yes,
     /// It depends on the value or on the provider's options, and the rest is refused.
     Partly,
-    /// The key is accepted, as it always was, with a warning.
-    Warned,
+    /// The key has no effect. The file stays valid, but a deploy that relies on the key is refused.
+    Ignored,
     /// The key is refused. If only a plan or a step can refuse it, `validate` warns.
     No,
 }
@@ -74,7 +74,7 @@ pub(super) const ENGINE: Rule = Rule {
 };
 
 pub(super) const START_PERIOD: Rule = Rule {
-    levels: [No, Yes, Partly, Warned, No, No],
+    levels: [No, Yes, Partly, Ignored, No, No],
     reason: "a Pod is simply not ready until its check passes",
     advice: "remove the key",
     sample: Some("boot.healthcheck = { command = 'a', start_period = '9s' }"),
@@ -88,7 +88,7 @@ pub(super) const SOURCE: Rule = Rule {
 };
 
 pub(super) const FILES: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, Yes, Yes],
+    levels: [Yes, Yes, Yes, Ignored, Yes, Yes],
     reason: "a Pod gets no files from this machine",
     advice: "put them in the image, or in `secret_files`",
     sample: Some("boot.files = ['cluster.toml']"),
@@ -130,21 +130,21 @@ pub(super) const RESULTS: Rule = Rule {
 };
 
 pub(super) const ENDED_NODE: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, Yes, Yes],
+    levels: [Yes, Yes, Yes, Ignored, Yes, Yes],
     reason: "a Pod that has ended runs no `exec` or `cp`",
     advice: "keep the results in a volume",
     sample: Some("kind = 'job'; release_after = '1h'"),
 };
 
 pub(super) const GPU_USE: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, Yes, Partly],
+    levels: [Yes, Yes, Yes, Ignored, Yes, Partly],
     reason: "Levelhead cannot measure the GPUs of a Pod",
     advice: "use `time_limit`",
     sample: Some("kind = 'job'; shape.gpus = 1; idle_limit = '1h'"),
 };
 
 pub(super) const REQUESTS: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, Yes, Yes],
+    levels: [Yes, Yes, Yes, Ignored, Yes, Yes],
     reason: "Levelhead does not see the requests that pass the cluster's Ingress, so they roll nothing back",
     advice: "let a readiness probe load a real page",
     sample: Some("policy.update.max_errors = '5%'; [service.web]; domains = ['a.test']"),
@@ -172,7 +172,7 @@ pub(super) const REQUIRE: Rule = Rule {
 };
 
 pub(super) const PROXY: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, Yes, Yes],
+    levels: [Yes, Yes, Yes, Ignored, Yes, Yes],
     reason: "the cluster's Service passes connections on by itself",
     advice: "use `boot.stop_grace` and `ingress.annotations`",
     sample: Some("[service.web]; drain = '5s'"),
@@ -185,8 +185,8 @@ pub const GATEWAY: Rule = Rule {
     sample: Some("[service.web]; domains = ['a.test']; sticky = true"),
 };
 
-pub(super) const GATEWAY_SETUP: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, Yes, Yes],
+pub const GATEWAY_SETUP: Rule = Rule {
+    levels: [Yes, Yes, Yes, Ignored, Yes, Yes],
     reason: "only a gateway that the site has moved from uses it",
     advice: "configure the cluster's Ingress with `ingress.annotations` and its Secret",
     sample: Some("[service.web]; domains = ['a.test']; [ingress]; http = 8080"),
@@ -200,7 +200,7 @@ pub(super) const CLUSTER: Rule = Rule {
 };
 
 pub(super) const FREE_SPACE: Rule = Rule {
-    levels: [Yes, Yes, Yes, Warned, No, No],
+    levels: [Yes, Yes, Yes, Ignored, No, No],
     reason: "the free space of a claim is not measured",
     advice: "use the cluster's monitoring",
     sample: Some("boot.volumes = ['v']; [volume.v]; min_free = '1G'"),

@@ -6,7 +6,7 @@ use driver_syntax::keys::{
     self,
     support::{
         Level,
-        Level::{No, Partly, Warned, Yes},
+        Level::{Ignored, No, Partly, Yes},
         PROVIDERS, Rule,
     },
 };
@@ -106,7 +106,7 @@ fn validate_treats_each_sample_as_declared() {
             let found = if done.code != 0 || done.err.contains("is not supported on") {
                 No
             } else if done.err.contains(rule.reason) {
-                Warned
+                Ignored
             } else {
                 Yes
             };
@@ -137,7 +137,7 @@ fn the_manual_has_the_declarations() {
             .map(|level| match level {
                 Yes => "yes",
                 Partly => "partly",
-                Warned => "warning",
+                Ignored => "ignored",
                 No => "no",
             })
             .collect();

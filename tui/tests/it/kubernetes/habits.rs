@@ -117,11 +117,11 @@ fn a_pod_that_crashes_at_once_is_not_ready() {
         let world = world(&format!(
             "lock_images = false\n[group.worker]\n{POD}\nboot.command = 'cat {{data}}/absent'\npolicy.restart.attempts = 1"
         ));
-        let done = world.expect(72, &["up", "--yes"]);
-        assert!(
-            done.err.contains("[volume.worker]") && done.err.contains("No such file"),
-            "{done:?}"
-        );
+        let refused = world.expect(71, &["up", "--yes"]);
+        assert!(refused.err.contains("[volume.worker]"), "{refused:?}");
+
+        let done = world.expect(72, &["up", "--yes", "--allow", "data-not-kept"]);
+        assert!(done.err.contains("No such file"), "{done:?}");
     });
 }
 

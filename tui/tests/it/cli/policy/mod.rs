@@ -6,6 +6,7 @@ mod caution;
 pub(crate) mod gates;
 mod gpus;
 pub(crate) mod guardrails;
+mod hazards;
 pub(crate) mod hooks;
 pub(crate) mod maintenance;
 mod parallelism;
