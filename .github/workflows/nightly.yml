@@ -34,7 +34,7 @@ jobs:
       CARGO_INCREMENTAL: 0
       CARGO_PROFILE_DEV_DEBUG: 0
     steps:
-      # `upgrade` builds the releases from their commits.
+      # `upgrade` builds the last release from its commit.
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Usage: upgrade.sh OLD NEW
-# Starts a run in a cluster of its own with the binary OLD of release 0.1.4, under that release's Role and with the driver
-# in the cluster. Under constant requests, it checks that the binary NEW adopts every Pod, keeps to bare Pods until the
-# commands of its warnings have granted the new rights, and then updates to StatefulSets. Both binaries must be static.
+# Starts a run in a cluster of its own with the binary OLD of release 0.1.5, under that release's Role and with the driver
+# in the cluster. Under constant requests, it checks that the binary NEW adopts every Pod, and can then update them.
+# Both binaries must be static.
 set -Eeuo pipefail
 trap 'echo "$0:$LINENO: failed: $BASH_COMMAND" >&2' ERR
 old=$(realpath "$1")
 new=$(realpath "$2")
 here=$(dirname "$(realpath "$0")")
-files=$here/../../tui/tests/it/released/b57291b0/files
+files=$here/../../tui/tests/it/released/172ac97e/files
 
 say() { echo "upgrade on Kubernetes: $*"; }
 fail() { say "$@" >&2 && exit 1; }
@@ -100,13 +100,6 @@ driver_binary() {
     kubectl exec levelhead-shop-0 -- stat -Lc %s "/proc/$pid/exe"
 }
 
-# Prints the commands that the warnings of the plan suggest.
-grants() {
-    levelhead "$new" plan >"$dir/plan" 2>&1 || fail "$(cat "$dir/plan")"
-    # shellcheck disable=SC2016 # the backticks are those of the message
-    sed -n 's/.*as an administrator, run `\(kubectl [^`]*\)`.*/\1/p' "$dir/plan"
-}
-
 update() {
     sed -i "s/^boot.env.VERSION = .*/boot.env.VERSION = \"$1\"/" cluster.toml
     levelhead "$new" up --yes
@@ -139,18 +132,13 @@ add_disk data-5b1d0c7e
 levelhead "$old" up --yes
 address=http://$(kubectl get service shop-web -o 'jsonpath={.spec.clusterIP}')/
 eventually page
+eventually has_sets
 released=$(identities)
-equal "the controllers of the released Pods" "ConfigMap ConfigMap ConfigMap" "$(controllers)"
 
 # The server closes each connection, so every request passes through the Service.
 nsenter -t "$cluster" -n curl -qs --noproxy '*' -m 20 --rate 20/s -o /dev/null \
     -w '%{stderr}%{http_code} %{exitcode} %{errormsg}\n' "$address?[1-1000000]" 2>"$dir/responses" 9>&- &
 client=$!
-
-commands=$(grants)
-equal "the rights that the plan asks for" "statefulsets.apps endpointslices.discovery.k8s.io" \
-    "$(grep -Po -- '--resource=\K[^;]+' <<<"$commands" | paste -sd ' ')"
-equal "the Pods after the plan" "$released" "$(identities)"
 
 levelhead "$new" up --yes
 equal "the size of the driver's binary after the upgrade" "$(stat -c %s "$new")" "$(driver_binary)"
@@ -159,20 +147,8 @@ verify "after the upgrade" 1 "1"
 equal "the Pods after the upgrade" "$released" "$(identities)"
 
 update 2
-verify "after an update under the released Role" 2 "1 2"
-equal "the controllers under the released Role" "ConfigMap ConfigMap ConfigMap" "$(controllers)"
-bare=$(identities)
-
-rig run sh -ec "$commands"
-commands=$(grants)
-equal "the rights that the plan asks for after the grant" "" "$commands"
-levelhead "$new" up --yes
-verify "after the grant" 2 "1 2"
-equal "the Pods after the grant" "$bare" "$(identities)"
-
-update 3
 eventually has_sets
-verify "after the update to StatefulSets" 3 "1 2 3"
+verify "after an update" 2 "1 2"
 
 kill "$client"
 client=

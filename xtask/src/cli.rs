@@ -81,7 +81,7 @@ pub(crate) enum Verb {
     ///
     /// This compiles the lists of public items in `tui/tests/released_api`.
     Semver,
-    /// Start real servers with each release, and check that this build adopts them and works with their drivers
+    /// Start runs with the last release, and check that this build adopts them
     Upgrade(crate::released::UpgradeArgs),
     /// Run all tests of the Kubernetes provider, including the slow faults; needs root
     Kubernetes,

@@ -1,9 +1,9 @@
-//! Repeats the scenarios of releases 0.1.1 to 0.1.4, and compares exit codes and JSON with what their binaries printed.
+//! Repeats the scenarios of releases 0.1.1 to 0.1.5, and compares exit codes and JSON with what their binaries printed.
 //!
 //! | Folder of a release, such as `0c5449bb/` | Content |
 //! |---|---|
 //! | `scenarios/` | Shell scripts, in the functions of `transcript/steps.sh` |
-//! | `upgrade/` | Scripts that need the released binary too; `cargo xtask upgrade` runs them |
+//! | `upgrade/` | Only for the last release: scripts that need its binary too; `cargo xtask upgrade` runs them |
 //! | `expected/` | The release's output for each step, as patterns of `transcript/pattern.py` |
 //! | `stored/` | State directories, an etcd, SSH hosts and a driver's server as the release left them, and the scripts that made them |
 //!
@@ -166,4 +166,35 @@ fn open_data_tasks_are_finished_and_an_expelled_host_is_told() {
 #[test]
 fn stored_trials_keep_their_slots_and_earlier_states() {
     assert_as_in("b57291b0", "stored-trials", &[]);
+}
+
+#[test]
+fn a_run_without_safety_keys_keeps_its_nodes_releases_and_restored_folder() {
+    assert_as_in("172ac97e", "stored-minimal", &[]);
+}
+
+#[test]
+fn a_journal_backup_without_safety_keys_is_restored_and_its_nodes_are_adopted() {
+    assert_as_in("172ac97e", "stored-minimal-backup", &[]);
+}
+
+#[test]
+fn a_run_of_file_version_1_keeps_its_nodes() {
+    assert_as_in("172ac97e", "stored-version-1", &[]);
+}
+
+#[test]
+fn releases_in_etcd_are_used_on_a_new_machine() {
+    assert!(tool("etcd").exists());
+    assert_as_in("172ac97e", "stored-etcd-releases", &[]);
+}
+
+#[test]
+fn a_server_without_safety_keys_keeps_its_revisions_and_variables() {
+    assert_as_in("172ac97e", "stored-minimal-site", &["openssl", "sshd"]);
+}
+
+#[test]
+fn stored_checkpoint_states_are_resumed_from() {
+    assert_as_in("172ac97e", "stored-checkpoints", &[]);
 }

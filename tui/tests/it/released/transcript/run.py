@@ -1,15 +1,14 @@
 """Runs a scenario with a `levelhead` binary, to record its output or to compare it with a record.
 
-    run.py check RELEASE BINARY [--driver OTHER] [SCENARIO...]
+    run.py check RELEASE BINARY [SCENARIO...]
     run.py record RELEASE BINARY [SCENARIO...]     writes RELEASE/expected, from several runs
     run.py store RELEASE BINARY [SCENARIO...]      writes RELEASE/stored; record again afterwards
     run.py upgrade RELEASE BINARY --driver OLD [SCENARIO...]     runs the scripts in RELEASE/upgrade
 
-A release may also record a scenario of an earlier one. Without --driver, `check` compares one run with the
-records of all releases.
+A release may also record a scenario of an earlier one. `check` compares one run with the records of all releases.
 
-Only the binary of RELEASE may record or store. With --driver, drivers run from another binary than
-commands do. It needs root: see sandbox.sh.
+Only the binary of RELEASE may record or store. In an upgrade, the function `old` runs the binary of
+--driver. It needs root: see sandbox.sh.
 """
 
 import argparse
@@ -131,7 +130,7 @@ def record(options: argparse.Namespace, script: Path, expected: Path) -> bool:
 def check(options: argparse.Namespace, script: Path, expected: Path) -> bool:
     with tempfile.TemporaryDirectory() as folder:
         steps = play(options, script, Path(folder))
-    others = [] if options.driver else list(HERE.parent.glob(f"*/expected/{expected.name}"))
+    others = HERE.parent.glob(f"*/expected/{expected.name}")
     results = [matches(deepcopy(steps), script, file) for file in sorted({expected, *others})]
     return all(results)
 

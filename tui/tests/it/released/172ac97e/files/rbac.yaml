@@ -27,8 +27,10 @@ rules:
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, list, patch, delete] }
   # `kubernetes.disruption_budget`.
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [create, get, list, patch, delete] }
-  # `[driver] host`.
-  - { apiGroups: [apps], resources: [statefulsets], verbs: [create, get, patch, delete] }
+  # Pods that heal without a driver, and `[driver] host`.
+  - { apiGroups: [apps], resources: [statefulsets], verbs: [create, get, list, patch, delete] }
+  # Checking that a Service reaches its Pods.
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list] }
   # The hooks post_start and pre_stop.
   - { apiGroups: [""], resources: [pods/ephemeralcontainers], verbs: [patch] }
   # `levelhead exec` and command probes; network probes and services from outside the cluster.
