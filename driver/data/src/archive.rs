@@ -81,9 +81,6 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
     if saved.lacks_slots {
         archive.quality = ArchiveQuality::Partial;
         problem.get_or_insert(DataError::LacksSlots(path.clone()));
-    } else if work.stop && !saved.writers_stopped {
-        archive.quality = ArchiveQuality::Inconsistent;
-        problem.get_or_insert(DataError::NotStopped(path.clone()));
     } else {
         newest = Some(NewestBackup {
             at: started,

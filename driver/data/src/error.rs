@@ -35,8 +35,6 @@ pub enum DataError {
     Write { path: PathBuf, source: io::Error },
     #[error("`before` {0}")]
     Before(#[from] BeforeError),
-    #[error("a writer was not stopped, so {0} may be inconsistent")]
-    NotStopped(String),
     #[error("the copy of a slot is lost, so {0} has only the others; see `levelhead volume list`")]
     LacksSlots(String),
     #[error(
@@ -72,7 +70,7 @@ impl DataError {
             | Self::Volume(VolumeError::Invalid(_) | VolumeError::Missing(_)) => {
                 DataFailure::Invalid
             }
-            Self::Volume(VolumeError::InUse(_)) => DataFailure::InUse,
+            Self::Volume(VolumeError::InUse(_) | VolumeError::Changed(_)) => DataFailure::InUse,
             Self::Volume(VolumeError::Busy(_)) => DataFailure::Busy,
             Self::Volume(VolumeError::Incomplete(_)) | Self::SlotData(_) => DataFailure::Incomplete,
             Self::NoHome
@@ -81,7 +79,6 @@ impl DataError {
             | Self::OtherBackend(_)
             | Self::Write { .. }
             | Self::Before(_)
-            | Self::NotStopped(_)
             | Self::LacksSlots(_)
             | Self::Empty { .. }
             | Self::After { .. }

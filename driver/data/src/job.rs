@@ -14,6 +14,7 @@ use executor_volume::{
     ArchivePlace, RestoreRequest, SavedCopy, Signals, Volume, VolumeError, VolumeStore,
 };
 use reconciler_core::{
+    backup,
     desired::ClusterShape,
     run_record::{CopyReport, DataAction, RunRecord, VolumeAction, VolumeWork},
 };
@@ -156,6 +157,7 @@ impl Job {
         let name = work.spec.copy_of.as_ref().unwrap_or(&work.volume);
         let mut volume = Volume::new(self.options.uuid, name.clone(), work.spec.clone());
         volume.release = self.release;
+        volume.may_change = backup::may_change(shape, work);
         Ok((store, volume))
     }
 

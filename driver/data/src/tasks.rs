@@ -18,6 +18,7 @@ use driver_mailbox::message::{Message, Request, Responder};
 use driver_protocol::data_task::{DataCall, DataProgress};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
+use executor_volume::VolumeError;
 use reconciler_core::{
     data_task::{self, DriverFacts, Step, VolumeCheck},
     id::ResourceId,
@@ -164,7 +165,9 @@ fn enter(cx: &mut Context, task: &DataTask, stage: TaskStage, archives: Option<A
 /// The `before` commands of `action`. `None` if a person's backup goes without them, because no node is ready.
 fn before(cx: &Context, action: &DataAction) -> Result<Option<Vec<Before>>, BeforeError> {
     let Some(work) = action.on_volume() else { return Ok(Some(Vec::new())) };
-    if !matches!(work.action, VolumeAction::ScheduledBackup | VolumeAction::Backup(_)) {
+    let is_backup = matches!(work.action, VolumeAction::ScheduledBackup | VolumeAction::Backup(_));
+    // For a second copy they have run already, and their nodes are stopped.
+    if !is_backup || work.is_repeat {
         return Ok(Some(Vec::new()));
     }
     let access = cx.dispatcher.access();
@@ -183,6 +186,35 @@ fn failed(cx: &Context, task: &DataTask, kind: DataFailure, why: &str) -> DataOu
     let doubt =
         if is_unknown { "; an earlier attempt was interrupted, and may have finished" } else { "" };
     DataOutcome::Failed(kind, Redacted::new(&format!("{}{doubt}", cx.secrets.cleaned(why))))
+}
+
+/// Repeats a copy whose volume has changed, or else fails it. Returns the pause before the next work.
+fn fold_change(cx: &mut Context, task: &DataTask, change: &str) -> Duration {
+    let now = cx.now();
+    let mut why = match cx.controller.repeat_with_stop(task, now) {
+        Ok(Some(commit)) => {
+            cx.submit(commit);
+            cx.facts.request_pass();
+            cx.work.has_news = true;
+            return Duration::ZERO;
+        }
+        Ok(None) => {
+            format!("{change}; the writer is a job, a node that did not stop, or another program")
+        }
+        Err(refusal) => {
+            format!("{change}, and its writers may not be stopped: {}", refusal.message)
+        }
+    };
+
+    // The advice for a volume in use is `--stop`, which a schedule does not take.
+    let mut kind = DataFailure::InUse;
+    if task.action.is_scheduled() {
+        kind = DataFailure::Unavailable;
+        why.push_str("; `stop = false` in its `backup` accepts files of different moments");
+    }
+    let outcome = failed(cx, task, kind, &why);
+    enter(cx, task, TaskStage::Ended(TaskEnd { outcome, is_seen: false }), None);
+    RETRY_PAUSE
 }
 
 fn fold_check(cx: &mut Context, number: u64, result: Result<Done, Failure<DataError>>) -> Duration {
@@ -323,6 +355,9 @@ impl Work<Context> for DataTasks {
             }
             Err(Failure::Revoked(_) | Failure::Failed(DataError::Revoked(_))) => {
                 return RETRY_PAUSE;
+            }
+            Err(Failure::Failed(DataError::Volume(VolumeError::Changed(change)))) => {
+                return fold_change(cx, &task, &change);
             }
             Err(Failure::Failed(error)) => {
                 (failed(cx, &task, error.kind(), &error.to_string()), None)

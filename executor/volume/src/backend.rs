@@ -28,12 +28,16 @@ pub struct Volume {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<u64>,
+    /// True if the user accepts a copy whose files are from different moments.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_change: bool,
 }
 
 impl Volume {
     /// Describes a volume.
     pub const fn new(run: Uuid, name: ResourceName, spec: VolumeSpec) -> Self {
-        Self { run, name, spec, release: None }
+        Self { run, name, spec, release: None, may_change: false }
     }
 
     #[doc(hidden)]

@@ -6,6 +6,8 @@ use reconciler_model::id::LogicalNodeId;
 
 use super::{
     archive::{
+        comparison::{Comparison, Depth},
+        item::Item,
         manifest::Manifest,
         write::{Add, stream, write},
     },
@@ -73,7 +75,7 @@ impl VolumeStore {
     /// If no writer is running, none can start until the copy is done.
     ///
     /// # Errors
-    /// Fails if the volume is missing or incomplete, or the file exists or cannot be written.
+    /// Fails if the volume is missing or incomplete, if it changes during the copy, or if the file exists or cannot be written.
     pub fn save(
         &self,
         volume: &Volume,
@@ -85,7 +87,9 @@ impl VolumeStore {
             let not_kept = remote.save((volume, slot), new.file(), &self.signals)?;
             return Ok(SavedCopy { not_kept, ..new.publish(&self.signals.cancelled)? });
         }
-        self.read(volume, slot, |parts, manifest, gates| self.write(parts, manifest, gates, target))
+        self.read(volume, slot, |parts, manifest, gates, comparison| {
+            self.write(parts, manifest, gates, target, comparison)
+        })
     }
 
     /// Like [`Self::save`], without using a disk. The receiver puts the header into place, and verifies the result.
@@ -96,11 +100,11 @@ impl VolumeStore {
         slot: Option<&LogicalNodeId>,
         to: &mut dyn io::Write,
     ) -> Result<Streamed, VolumeError> {
-        self.read(volume, slot, |parts, manifest, _gates| {
+        self.read(volume, slot, |parts, manifest, _gates, comparison| {
             let per_slot = manifest.per_slot;
             let mut losses = Losses::default();
             let header = stream(to, manifest, &self.signals.cancelled, |archive| {
-                self.export(parts, per_slot, archive, &mut losses)
+                self.export(parts, per_slot, archive, &mut losses, comparison)
             })?;
             Ok(Streamed { header, not_kept: losses.0 })
         })
@@ -118,7 +122,12 @@ impl VolumeStore {
         &self,
         volume: &Volume,
         slot: Option<&LogicalNodeId>,
-        copy: impl FnOnce(&[Part<'_>], Manifest, Option<Vec<Lock>>) -> Result<T, VolumeError>,
+        copy: impl FnOnce(
+            &[Part<'_>],
+            Manifest,
+            Option<Vec<Lock>>,
+            Option<&mut Comparison<'_>>,
+        ) -> Result<T, VolumeError>,
     ) -> Result<T, VolumeError> {
         let _command = self.state(volume).command(volume)?;
         self.undo_killed_restore(volume)?;
@@ -138,7 +147,18 @@ impl VolumeStore {
         let per_slot = volume.is_per_slot() && slot.is_none();
         let mut manifest = Manifest::new(volume, gates.is_some(), per_slot);
         manifest.lacks_slots = per_slot && !self.lost_slots(volume, &slots)?.is_empty();
-        copy(&parts, manifest, gates)
+        if volume.may_change {
+            return copy(&parts, manifest, gates, None);
+        }
+
+        // With the run's writers stopped, another program may still write.
+        let depth = if gates.is_some() { Depth::Metadata } else { Depth::Content };
+        let mut comparison = Comparison::new(depth, &self.signals.cancelled);
+        let copied = copy(&parts, manifest, gates, Some(&mut comparison));
+        match comparison.changed {
+            Some(path) => Err(changed(volume, &path)),
+            None => copied,
+        }
     }
 
     /// Keeps writers from starting. Returns `None` if one is running already.
@@ -172,8 +192,10 @@ impl VolumeStore {
         }
         let target = self.snapshots().next(&volume.name, prefix)?;
         target.parent().map_or(Ok(()), create_private_dir)?;
-        self.write(&complete, Manifest::new(volume, true, volume.is_per_slot()), None, &target)
-            .map(Some)
+
+        // A failure here would refuse a restore or a deletion, so the copy is not compared.
+        let manifest = Manifest::new(volume, true, volume.is_per_slot());
+        self.write(&complete, manifest, None, &target, None).map(Some)
     }
 
     fn write(
@@ -182,10 +204,11 @@ impl VolumeStore {
         manifest: Manifest,
         gates: Option<Vec<Lock>>,
         target: &Path,
+        comparison: Option<&mut Comparison<'_>>,
     ) -> Result<SavedCopy, VolumeError> {
         let (per_slot, mut losses) = (manifest.per_slot, Losses::default());
         let manifest = write(target, manifest, &self.signals.cancelled, |archive| {
-            self.export(parts, per_slot, archive, &mut losses)?;
+            self.export(parts, per_slot, archive, &mut losses, comparison)?;
             if let Some(gates) = gates {
                 drop(gates);
                 self.signals.read.notify_one();
@@ -195,16 +218,204 @@ impl VolumeStore {
         Ok(SavedCopy { not_kept: losses.0, ..SavedCopy::new(target.to_owned(), Some(manifest)) })
     }
 
+    /// Adds `parts` to an archive. With a `comparison`, it fails if they change meanwhile.
     fn export(
         &self,
         parts: &[Part<'_>],
         per_slot: bool,
         archive: Add<'_>,
         losses: &mut Losses,
+        mut comparison: Option<&mut Comparison<'_>>,
     ) -> io::Result<()> {
-        parts.iter().try_for_each(|part| {
+        for part in parts {
             let slot = if per_slot { part.slot } else { None };
-            self.backend.export(*part, &mut |item, data| archive(slot, item, data), losses)
-        })
+            let mut copy = |item: &Item, data: &mut dyn io::Read| match &mut comparison {
+                Some(comparison) => comparison.record(item, data, |data| archive(slot, item, data)),
+                None => archive(slot, item, data),
+            };
+            self.backend.export(*part, &mut copy, losses)?;
+        }
+
+        let Some(comparison) = comparison else { return Ok(()) };
+        if !comparison.needs_second_reading() {
+            return Ok(());
+        }
+        for part in parts {
+            let mut compare = |item: &Item, data: &mut dyn io::Read| comparison.compare(item, data);
+            self.backend.export(*part, &mut compare, &mut Losses::default())?;
+        }
+        comparison.finish()
+    }
+}
+
+fn changed(volume: &Volume, path: &Path) -> VolumeError {
+    let whole = volume.whole();
+    let place = if path.as_os_str().is_empty() { Path::new(".") } else { path };
+    VolumeError::Changed(format!(
+        "{whole} changed during the copy (at `{}`), so no archive was made",
+        place.display()
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        fs,
+        path::PathBuf,
+        sync::{Arc, Mutex},
+    };
+
+    use reconciler_model::{
+        desired::VolumeSpec,
+        effect::EffectFailure,
+        id::{Fence, Uuid},
+    };
+
+    use super::*;
+    use crate::{
+        archive::item::{Sink, Source},
+        backend::{VolumeBackend, VolumeUser},
+        file_tree,
+    };
+
+    type Edit = fn(&Path);
+
+    /// A directory with the files `a` and `z`, which is edited once after `a` was read.
+    #[derive(Debug)]
+    struct Busy {
+        dir: PathBuf,
+        edit: Mutex<Option<Edit>>,
+        has_writer: bool,
+        /// False for a backend that sends a tar stream, or for a write through a memory map.
+        shows_times: bool,
+    }
+
+    impl VolumeBackend for Busy {
+        fn admit(&self, _: Fence) -> Result<(), EffectFailure> {
+            Ok(())
+        }
+
+        fn location(&self, _: Part<'_>) -> String {
+            self.dir.display().to_string()
+        }
+
+        fn find(&self, _: Part<'_>) -> io::Result<Found> {
+            Ok(Found::Present)
+        }
+
+        fn slots(&self, _: &Volume) -> io::Result<Vec<LogicalNodeId>> {
+            Ok(Vec::new())
+        }
+
+        fn create(&self, _: Part<'_>) -> io::Result<()> {
+            fs::create_dir(&self.dir)
+        }
+
+        fn delete(&self, _: Part<'_>) -> io::Result<()> {
+            file_tree::remove_tree(&self.dir)
+        }
+
+        fn size(&self, _: Part<'_>) -> Option<u64> {
+            None
+        }
+
+        fn users(&self, _: Part<'_>) -> io::Result<Vec<VolumeUser>> {
+            let (name, running) = ("db-0".to_owned(), self.has_writer);
+            Ok(vec![VolumeUser { name, is_node: true, writes: true, running, non_exhaustive: () }])
+        }
+
+        fn export(&self, _: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+            let mut pass_on = |item: &Item, data: &mut dyn io::Read| {
+                let timeless = Item { modified: 0, change_time: None, ..item.clone() };
+                sink(if self.shows_times { item } else { &timeless }, data)?;
+                if item.path == Path::new("a")
+                    && let Some(edit) = self.edit.lock().unwrap().take()
+                {
+                    edit(&self.dir);
+                }
+                Ok(())
+            };
+            file_tree::walk(&self.dir, &mut pass_on, losses)
+        }
+
+        fn overwrite(&self, _: Part<'_>, content: Source<'_>) -> io::Result<()> {
+            file_tree::overwrite(&self.dir, content)
+        }
+    }
+
+    struct Rig {
+        home: tempfile::TempDir,
+        store: VolumeStore,
+        volume: Volume,
+    }
+
+    impl Rig {
+        fn new(edit: Edit, backend: impl FnOnce(&mut Busy)) -> Self {
+            let home = tempfile::tempdir().unwrap();
+            let dir = home.path().join("data");
+            fs::create_dir(&dir).unwrap();
+            fs::write(dir.join("a"), "5").unwrap();
+            fs::write(dir.join("z"), "5").unwrap();
+
+            let edit = Mutex::new(Some(edit));
+            let mut busy = Busy { dir, edit, has_writer: true, shows_times: true };
+            backend(&mut busy);
+            let store = VolumeStore::within(Arc::new(busy), home.path());
+            let spec = VolumeSpec::new("process".parse().unwrap());
+            let volume = Volume::new(Uuid::from_bytes([1; 16]), "data".parse().unwrap(), spec);
+            Self { home, store, volume }
+        }
+
+        fn save(&self) -> Result<Manifest, VolumeError> {
+            let target = self.home.path().join("data.tar");
+            let saved = self.store.save(&self.volume, None, &target);
+            assert_eq!(target.exists(), saved.is_ok());
+            saved.map(|saved| saved.manifest.unwrap())
+        }
+    }
+
+    fn transfer(dir: &Path) {
+        fs::write(dir.join("a"), "4").unwrap();
+        fs::write(dir.join("z"), "6").unwrap();
+    }
+
+    #[test]
+    fn volume_that_changes_during_its_copy_gets_no_archive() {
+        let edits: [Edit; 4] = [
+            transfer,
+            |dir| fs::write(dir.join("new"), "").unwrap(),
+            |dir| fs::remove_file(dir.join("a")).unwrap(),
+            |dir| fs::rename(dir.join("z"), dir.join("b")).unwrap(),
+        ];
+        for edit in edits {
+            for shows_times in [true, false] {
+                let rig = Rig::new(edit, |backend| backend.shows_times = shows_times);
+                assert!(matches!(rig.save(), Err(VolumeError::Changed(_))));
+
+                let rig = Rig::new(edit, |backend| backend.shows_times = shows_times);
+                let streamed = rig.store.stream(&rig.volume, None, &mut io::sink());
+                assert!(matches!(streamed, Err(VolumeError::Changed(_))));
+            }
+        }
+    }
+
+    #[test]
+    fn writer_from_outside_the_run_is_noticed() {
+        let append: Edit = |dir| fs::write(dir.join("a"), "55").unwrap();
+        let rig = Rig::new(append, |backend| backend.has_writer = false);
+        assert!(matches!(rig.save(), Err(VolumeError::Changed(_))));
+    }
+
+    #[test]
+    fn idle_writer_need_not_stop() {
+        let manifest = Rig::new(|_| (), |_| ()).save().unwrap();
+        assert!(manifest.is_consistent() && !manifest.writers_stopped);
+    }
+
+    #[test]
+    fn user_may_accept_files_of_different_moments() {
+        let mut rig = Rig::new(transfer, |_| ());
+        rig.volume.may_change = true;
+        assert!(!rig.save().unwrap().is_consistent());
     }
 }

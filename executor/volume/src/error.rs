@@ -28,6 +28,9 @@ pub enum VolumeError {
     /// The volume's file system has less than `min_free`.
     #[error("{0}")]
     NoSpace(String),
+    /// The volume was written to while it was copied. No archive was made.
+    #[error("{0}")]
+    Changed(String),
     /// A file system or the backend failed.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -49,6 +52,7 @@ pub const fn class_of(error: &VolumeError) -> FailureClass {
         | VolumeError::Busy(_)
         | VolumeError::Missing(_)
         | VolumeError::Incomplete(_)
+        | VolumeError::Changed(_)
         | VolumeError::Io(_) => FailureClass::Unavailable,
     }
 }

@@ -183,7 +183,11 @@ fn open(
     let regular = file.as_ref().filter(|_| matches!(kind, Kind::File(_)));
     let (uid, gid, extents) =
         (facts.uid(), facts.gid(), regular.and_then(|it| extents(it, &facts)));
-    Ok(Some((Item { mode, uid, gid, modified, extents, ..Item::new(path, kind) }, file)))
+    let change_time = Some((facts.ctime(), facts.ctime_nsec()));
+    Ok(Some((
+        Item { mode, uid, gid, modified, change_time, extents, ..Item::new(path, kind) },
+        file,
+    )))
 }
 
 fn earlier_name(facts: &Metadata, path: &Path, linked: &mut Linked) -> Option<PathBuf> {

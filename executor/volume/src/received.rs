@@ -60,7 +60,6 @@ impl NewArchive {
 pub struct ArchiveInfo {
     pub path: String,
     pub bytes: u64,
-    pub writers_stopped: bool,
     pub lacks_slots: bool,
     pub is_empty: bool,
 }
@@ -77,8 +76,7 @@ impl ArchiveInfo {
             path: path.to_string_lossy().into_owned(),
             bytes: found.len(),
             lacks_slots: manifest.as_ref().is_ok_and(|manifest| manifest.lacks_slots),
-            is_empty: manifest.as_ref().is_ok_and(|manifest| manifest.files == 0),
-            writers_stopped: manifest.is_ok_and(|manifest| manifest.writers_stopped),
+            is_empty: manifest.is_ok_and(|manifest| manifest.files == 0),
         }))
     }
 }

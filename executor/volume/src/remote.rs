@@ -237,6 +237,7 @@ impl VolumeError {
             Self::Missing(_) => "missing",
             Self::Incomplete(_) => "incomplete",
             Self::NoSpace(_) => "no-space",
+            Self::Changed(_) => "changed",
             Self::Io(_) => "io",
         };
         (kind.to_owned(), self.to_string())
@@ -251,6 +252,7 @@ impl VolumeError {
             "missing" => Self::Missing(text),
             "incomplete" => Self::Incomplete(text),
             "no-space" => Self::NoSpace(text),
+            "changed" => Self::Changed(text),
             _ => Self::Io(io::Error::other(text)),
         }
     }

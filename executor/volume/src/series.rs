@@ -17,7 +17,7 @@ pub struct Series {
     pub prefix: String,
     pub run: Uuid,
     pub volume: ResourceName,
-    /// True if an archive counts only when its writers were stopped.
+    /// True if an archive counts only when its files are from one moment.
     pub needs_stop: bool,
 }
 
@@ -58,7 +58,7 @@ impl Series {
             if !manifest.lacks_slots
                 && manifest.run == self.run
                 && manifest.volume == self.volume
-                && (manifest.writers_stopped || !self.needs_stop)
+                && (manifest.is_consistent() || !self.needs_stop)
             {
                 if manifest.files > 0 {
                     with_files.push((manifest.created, path.clone()));

@@ -103,6 +103,12 @@ pub(crate) fn action(desired: &ClusterShape, volume: &ResourceName) -> Option<Da
     Some(DataAction::Volume(Box::new(VolumeWork { stop, ..work })))
 }
 
+/// True if the user accepts a copy whose files are from different moments, with `stop = false`.
+pub fn may_change(desired: &ClusterShape, work: &VolumeWork) -> bool {
+    let declared = desired.run_settings().backups.get(&work.volume);
+    !work.stops_nodes() && declared.is_some_and(|backup| backup.never_stops)
+}
+
 /// True if the schedule of `volume` has a run that has not ended.
 pub(crate) fn is_open(
     observed: &ClusterState,

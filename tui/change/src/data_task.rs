@@ -198,6 +198,9 @@ impl Notes {
         }
         if !task.slots.is_empty() && !self.stopping {
             self.stopping = true;
+            if task.action.on_volume().is_some_and(|work| work.is_repeat) {
+                print::note("the volume changed during the copy, so it is copied again");
+            }
             print::note(format!("stopping {}", names(&task.slots)));
         }
         if !task.slots.is_empty() && task.stopped().is_empty() && !self.starting {

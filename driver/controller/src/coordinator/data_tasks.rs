@@ -115,6 +115,36 @@ impl Controller {
         Ok(task)
     }
 
+    /// Queues `task` again, to stop the writers that changed the volume during its first copy. Returns
+    /// `None` if a stop would not help.
+    ///
+    /// # Errors
+    ///
+    /// The user has not asked for this stop, so it overrides no guardrail and no maintenance window.
+    pub fn repeat_with_stop(
+        &mut self,
+        task: &DataTask,
+        now: Timestamp,
+    ) -> Result<Option<Commit>, Refusal> {
+        let Some(repeat) = data_task::repeat_with_stop(&self.cluster, self.shape(), task) else {
+            return Ok(None);
+        };
+        guardrails::check_data(&self.cluster, self.shape(), &repeat.action, None)?;
+        if let Some(work) = repeat.action.on_volume() {
+            let slots = data_task::nodes_in_the_way(&self.cluster, self.shape(), work);
+            let stop = Edit::Stop { subjects: slots.iter().map(ToString::to_string).collect() };
+            self.admit(&stop.into(), "the driver", now)?;
+        }
+
+        let mut commit = Commit { at: now, ..Commit::default() };
+        let text = "the volume changed during the copy; repeating it with the writers stopped";
+        self.record_task(&repeat, text, &mut commit);
+        self.put_task(DataTask { stage: TaskStage::Queued, since: now, ..repeat });
+        // It waits for a deploy in progress, which needs a driver too.
+        self.start_driving();
+        Ok(Some(commit))
+    }
+
     /// Adds a task for each schedule of backups that has fired. Its first step journals it.
     pub fn add_fired_backups(&mut self, now: Timestamp) {
         while let Some(task) = data_task::fired(&self.cluster, self.shape(), self.fence(), now) {

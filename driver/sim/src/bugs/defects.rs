@@ -95,6 +95,8 @@ defects! {
     BackupHangs => "backups-end",
     /// A backup does not stop the writers of its volume.
     BackupStopIgnored => "backup-stops-writers",
+    /// A copy is archived although its volume changed meanwhile.
+    TornCopyArchived => "archive-of-one-moment",
     /// The copy of a moving volume succeeds without its data.
     CopyFaked => "moves-keep-data",
     /// A host adds each list of standing orders to those that it has.

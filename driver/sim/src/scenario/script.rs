@@ -76,6 +76,8 @@ pub struct Setup {
     pub backups: bool,
     /// True if those backups stop the writer.
     pub backups_stop: bool,
+    /// True if the writer changes its volume during every copy that leaves it running.
+    pub busy_writer: bool,
     /// A host on which no workload can start.
     pub unfit_host: Option<String>,
     /// A group with `boot.setup`. That of its revision 2 fails.

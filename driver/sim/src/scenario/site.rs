@@ -23,6 +23,7 @@ pub(super) fn add(
     setup.atomic = rng.one_in(3);
     setup.secrets = rng.one_in(2);
     setup.backups_stop = setup.backups && setup.secrets;
+    setup.busy_writer = setup.backups && !setup.backups_stop;
     let served =
         groups.iter().find(|group| group.provider == OWN && group.kind == GroupKind::Service);
     let Some(served) = served else { return };

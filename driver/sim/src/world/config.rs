@@ -365,9 +365,10 @@ impl ConfigFile {
                 add(&format!("host = '{}'", super::volume_moves::FIRST_HOST));
             }
             if setup.backups {
-                let stop = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
+                let stops = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
+                let stop = if stops { ", stop = true" } else { "" };
                 add(&format!(
-                    "backup = {{ schedule = '{}', to = 'backups', keep = 1, stop = {stop} }}",
+                    "backup = {{ schedule = '{}', to = 'backups', keep = 1{stop} }}",
                     cron(30)
                 ));
             }

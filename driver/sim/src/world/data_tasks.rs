@@ -38,6 +38,8 @@ pub(crate) struct Data {
     pub(crate) restores: BTreeMap<String, u64>,
     /// The last time that a writer was started.
     pub(crate) writer_started: u64,
+    /// For each copy of a busy writer's volume that became an archive, whether that was written meanwhile.
+    pub(crate) copies_torn: Vec<bool>,
     pub(crate) claim_deleted_at: Option<Timestamp>,
 }
 
@@ -113,7 +115,7 @@ impl Worker {
         if let VolumeAction::Restore { name, .. } = &work.action {
             return self.restore(&job, name).await;
         }
-        self.delay("backup", 20_000).await;
+        self.read_volume(work).await?;
         (job.note_read)();
         self.delay("transfer", 20_000).await;
         if self.shared.with(|sim| sim.defect == Some(Defect::BackupHangs)) {
@@ -130,6 +132,25 @@ impl Worker {
             Some(schedule) if work.is_scheduled() => self.add_archive(&permit, schedule).await,
             Some(_) | None => Ok(Done::default()),
         }
+    }
+
+    /// Like a real store, it fails if the volume changes while it is read.
+    async fn read_volume(&self, work: &VolumeWork) -> Result<(), DataError> {
+        let had_writer = self.shared.with(|sim| running_writers(sim).next().is_some());
+        self.delay("backup", 20_000).await;
+
+        self.shared.with(|sim| {
+            if !sim.setup().is_some_and(|setup| setup.busy_writer) {
+                return Ok(());
+            }
+            let is_torn = had_writer || running_writers(sim).next().is_some();
+            if is_torn && sim.defect != Some(Defect::TornCopyArchived) {
+                sim.record_activity();
+                return Err(VolumeError::Changed(format!("{} has changed", work.volume)).into());
+            }
+            sim.attachments.data.copies_torn.push(is_torn);
+            Ok(())
+        })
     }
 
     async fn check_claim(&self) -> Result<Done, DataError> {
@@ -159,7 +180,7 @@ impl Worker {
         Ok(Done::default())
     }
 
-    /// A writer that the driver cannot stop spoils half of the backups that have `stop`.
+    /// A lost slot spoils half of the backups that have `stop`.
     async fn add_archive(
         &self,
         permit: &Permit,
@@ -173,7 +194,7 @@ impl Worker {
             let is_spoiled =
                 schedule.settings.stop && Rng::new(sim.seed, ("spoiled", started)).one_in(2);
             if is_spoiled && sim.defect != Some(Defect::FailedArchiveCounted) {
-                archive.quality = ArchiveQuality::Inconsistent;
+                archive.quality = ArchiveQuality::Partial;
             }
             let archives = &mut sim.attachments.data.archives;
             kept.retain(|old| archives.contains_key(&old.path));
@@ -187,7 +208,7 @@ impl Worker {
             self.shared.with(|sim| sim.attachments.data.archives.remove(&old.path));
             kept.retain(|archive| *archive != old);
         }
-        let problem = is_spoiled.then_some(DataError::NotStopped(path));
+        let problem = is_spoiled.then_some(DataError::LacksSlots(path));
         Ok(Done { archives: Some(Archives { kept, newest: None }), problem, ..Done::default() })
     }
 }

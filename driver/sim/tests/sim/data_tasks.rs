@@ -35,6 +35,20 @@ fn failed_backups_leave_the_last_good_archive() {
 }
 
 #[test]
+fn a_busy_volume_is_copied_again_with_its_writer_stopped() {
+    let setup = json!({"writer": "web", "backups": true, "busy-writer": true});
+    let calm = script(&json!({}), &setup, &json!([[300, "blind-look"]]));
+    let expected = ["changed during the copy", "stopping web-0", "starting web-0", "succeeded"];
+    assert_trace(calm.clone(), &expected);
+    assert_found("torn-copy-archived", calm);
+
+    for second in (22..70).step_by(6) {
+        let steps = json!([[second, crash()], [300, "blind-look"]]);
+        assert_trace(script(&json!({}), &setup, &steps), &expected);
+    }
+}
+
+#[test]
 fn a_request_outlasts_a_driver_that_dies_at_any_time() {
     for verb in ["snapshot", "restore"] {
         for (second, moment) in

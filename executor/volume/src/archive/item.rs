@@ -51,6 +51,8 @@ pub struct Item {
     pub gid: u32,
     /// In seconds since 1970.
     pub modified: u64,
+    /// The last change of its inode in seconds and nanoseconds, if the backend shows it. It is not archived.
+    pub change_time: Option<(i64, i64)>,
     pub attributes: Attributes,
     /// Set for a file with holes. Its content is then only the bytes of these extents.
     pub extents: Option<Extents>,
@@ -66,7 +68,17 @@ impl Item {
     /// An item of root's without permissions or attributes.
     pub fn new(path: PathBuf, kind: Kind) -> Self {
         let attributes = Attributes::new();
-        Self { path, kind, mode: 0, uid: 0, gid: 0, modified: 0, attributes, extents: None }
+        Self {
+            path,
+            kind,
+            mode: 0,
+            uid: 0,
+            gid: 0,
+            modified: 0,
+            change_time: None,
+            attributes,
+            extents: None,
+        }
     }
 
     /// The same item, with paths relative to the directory `root`, which must contain it.

@@ -24,6 +24,7 @@ pub(super) const LENGTH: usize = 3 * BLOCK;
 /// Describes a snapshot or a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are fields of the archive format")]
 pub struct Manifest {
     /// The version of the archive format.
     pub format: u32,
@@ -33,8 +34,11 @@ pub struct Manifest {
     pub volume: ResourceName,
     /// When the copy began.
     pub created: Timestamp,
-    /// True if no writer ran during the copy. Otherwise its files are from different moments.
+    /// True if no writer ran during the copy.
     pub writers_stopped: bool,
+    /// True if a writer ran, and a second reading has shown that it changed nothing during the copy.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unchanged: bool,
     /// True if it holds a directory for each slot.
     pub per_slot: bool,
     /// The number of regular files.
@@ -63,6 +67,7 @@ impl Manifest {
             volume: volume.name.clone(),
             created: Timestamp::from_millis(u64::try_from(now).unwrap_or(u64::MAX)),
             writers_stopped,
+            unchanged: !writers_stopped && !volume.may_change,
             per_slot,
             files: 0,
             bytes: 0,
@@ -70,6 +75,11 @@ impl Manifest {
             lacks_slots: false,
             release: volume.release,
         }
+    }
+
+    /// True if all its files are known to be from one moment.
+    pub const fn is_consistent(&self) -> bool {
+        self.writers_stopped || self.unchanged
     }
 
     /// Adds an item to the counts.

@@ -4,6 +4,7 @@
 //! digest of everything after it. The files follow in `data/`, or for a per-slot volume in
 //! `slots/SLOT/`. Content is streamed as a sequence of `item`s, whatever the provider.
 
+pub(crate) mod comparison;
 mod digest;
 pub mod item;
 pub(super) mod manifest;

@@ -132,7 +132,17 @@ fn item(header: &Header, extensions: &Extensions, size: u64) -> io::Result<Resul
     let (uid, gid) = (id("uid", header.uid())?, id("gid", header.gid())?);
     let (mode, modified) = (header.mode()? & 0o7777, header.mtime().unwrap_or(0));
     let attributes = attributes(extensions);
-    Ok(Ok(Item { path, kind, mode, uid, gid, modified, attributes, extents: None }))
+    Ok(Ok(Item {
+        path,
+        kind,
+        mode,
+        uid,
+        gid,
+        modified,
+        change_time: None,
+        attributes,
+        extents: None,
+    }))
 }
 
 fn attributes(extensions: &Extensions) -> Attributes {

@@ -6,6 +6,9 @@
 //! ```text
 //! queued ── stop nodes ──▶ active ── start nodes ──▶ read (only a copy) ──▶ ended
 //! ```
+//!
+//! A copy first leaves the writers running, unless the user asked for a stop. If the volume changes
+//! meanwhile, the task is queued once more and then stops them.
 
 mod nodes;
 mod request;
@@ -14,5 +17,6 @@ mod step;
 pub use nodes::{Restart, nodes_in_the_way, restart_of};
 pub use request::{
     Admission, TaskRefusal, admit, adopt_old_state, fired, guarded, left_to_person, relocation,
+    repeat_with_stop,
 };
 pub use step::{DriverFacts, Step, Switch, VolumeCheck, next_step, switch};

@@ -26,13 +26,13 @@ pub(super) fn is_active(node: &NodeRecord) -> bool {
     node.attempts().any(|attempt| (attempt.may_run() || attempt.is_open()) && !attempt.is_cut_off())
 }
 
-/// The slots that `work` would stop now. Only a person's request stops a job.
+/// The slots that `work` would stop now. Only a person's `--stop` stops a job.
 pub fn nodes_in_the_way(
     observed: &ClusterState,
     desired: &ClusterShape,
     work: &VolumeWork,
 ) -> Vec<LogicalNodeId> {
-    if !work.stop {
+    if !work.stops_nodes() {
         return Vec::new();
     }
     if work.is_scheduled() {
@@ -42,6 +42,7 @@ pub fn nodes_in_the_way(
     let records = observed.groups().flat_map(|(_, group)| group.records());
     records
         .filter(|node| is_on(desired, &node.slot) && !node.spec.is_one_off())
+        .filter(|node| work.stop || node.policy.kind == GroupKind::Service)
         .filter(|node| (is_active(node) || is_about_to_start(node)) && is_in_the_way(node, work))
         .map(|node| node.slot.clone())
         .collect()

@@ -92,7 +92,10 @@ pub fn admit(
             let is_inherited = open.fence != fence;
             // A copy that has begun would lack what was written since.
             let may_join = !open.is_cancelled && (is_inherited || open.stage == TaskStage::Queued);
-            if may_join && open.action == admitted && (is_inherited || work.is_scheduled()) {
+            if may_join
+                && repeats_request(other, &admitted)
+                && (is_inherited || work.is_scheduled())
+            {
                 return Ok(Admission::Joined(DataTask { who, ..open.clone() }));
             }
             // A schedule has one run at a time. Any other request waits for that, or for a killed command's task.
@@ -109,6 +112,31 @@ pub fn admit(
         return Err(TaskRefusal::TooMany);
     }
     Ok(Admission::New(DataTask { who, ..new_task(observed, admitted, fence, now) }))
+}
+
+/// True if `open` was asked for as `request`, whether or not it is at its second copy by now.
+fn repeats_request(open: &VolumeWork, request: &DataAction) -> bool {
+    request.on_volume() == Some(&VolumeWork { is_repeat: false, ..open.clone() })
+}
+
+/// The second attempt of a copy whose volume changed during the first. It stops the writers.
+///
+/// Returns `None` if the task has to fail, because it has stopped them already or no service writes.
+pub fn repeat_with_stop(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    task: &DataTask,
+) -> Option<DataTask> {
+    let work = task.action.on_volume()?;
+    if work.is_restore() || work.stops_nodes() || task.is_cancelled {
+        return None;
+    }
+
+    let repeat = VolumeWork { is_repeat: true, ..work.clone() };
+    if nodes_in_the_way(observed, desired, &repeat).is_empty() {
+        return None;
+    }
+    Some(DataTask { action: DataAction::Volume(Box::new(repeat)), ..task.clone() })
 }
 
 /// The task of the next schedule that has fired and has none yet.
@@ -158,7 +186,7 @@ pub fn guarded(
         }
     };
     let mut slots = nodes_in_the_way(observed, desired, work);
-    if work.stop {
+    if work.stops_nodes() {
         // These will run again when the task has its turn.
         let stopped = observed.run_record().stopped().filter_map(|(_, slot)| observed.record(slot));
         slots

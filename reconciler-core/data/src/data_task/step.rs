@@ -106,8 +106,11 @@ fn of_queued(
     check: &VolumeCheck,
 ) -> Step {
     let volume = &work.volume;
-    if work.is_scheduled() && work.stop {
-        if let Some(host) = backup::unreachable_destination(observed, desired, volume) {
+    // No person has chosen the moment of these stops, so they wait for a deploy.
+    if work.is_repeat || (work.is_scheduled() && work.stop) {
+        if work.is_scheduled()
+            && let Some(host) = backup::unreachable_destination(observed, desired, volume)
+        {
             let why = format!("its host {host} is unreachable, so no node was stopped");
             return end(DataOutcome::Failed(DataFailure::Unavailable, Redacted::new(&why)));
         }
@@ -129,7 +132,7 @@ fn of_queued(
         return Step::Wait;
     }
     match check {
-        VolumeCheck::Due if work.stop => Step::Check,
+        VolumeCheck::Due if work.stops_nodes() => Step::Check,
         VolumeCheck::Failed(why) => end(DataOutcome::Failed(DataFailure::Unavailable, why.clone())),
         VolumeCheck::Due | VolumeCheck::Passed => Step::Enter(TaskStage::Active),
     }
@@ -156,7 +159,7 @@ fn of_active(
     let is_late = is_late || is_started;
 
     if work.is_scheduled() {
-        // An archive that may be inconsistent is better than none. The backup then counts as failed.
+        // A node that does not stop may be idle. If it is not, the copy fails.
         let waits = running.is_some() || backup::awaits_node(observed, desired, &work.volume);
         return if waits && !is_late { Step::Wait } else { Step::Run };
     }

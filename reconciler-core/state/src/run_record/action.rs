@@ -19,6 +19,7 @@ pub enum DataAction {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "journals store these fields")]
 pub struct VolumeWork {
     pub volume: ResourceName,
     /// The place of the data.
@@ -27,8 +28,11 @@ pub struct VolumeWork {
     pub file: Option<Box<ClusterShape>>,
     /// Selects one copy of a per-slot volume, or of an archive.
     pub slot: Option<LogicalNodeId>,
-    /// True if the nodes that are in the way are stopped meanwhile.
+    /// True if the user asked to stop the nodes that are in the way.
     pub stop: bool,
+    /// True if the volume changed during a first copy, so that this one stops the services that write to it.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_repeat: bool,
     pub action: VolumeAction,
     /// The host that has the file of `action`, unless the driver's machine has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -110,11 +114,16 @@ impl VolumeWork {
             file: None,
             slot: None,
             stop: false,
+            is_repeat: false,
             action,
             file_host: None,
             deletes_snapshot: false,
             keeps_current: false,
         }
+    }
+
+    pub const fn stops_nodes(&self) -> bool {
+        self.stop || self.is_repeat
     }
 
     pub const fn is_restore(&self) -> bool {

@@ -86,6 +86,26 @@ fn no_node_is_stopped_for_a_volume_whose_data_would_go_with_it() {
 }
 
 #[test]
+fn a_copy_of_a_changing_volume_is_repeated_once_with_a_stop() {
+    let mut fleet = on_a(database());
+    let spec = fleet.shape.volume(&volume("data")).expect("a volume").clone();
+    let plain = DataAction::Volume(Box::new(VolumeWork::new(volume("data"), spec, SNAPSHOT)));
+    let Ok(Admission::New(first)) = admit(&fleet, &plain, FENCE) else { panic!("no new task") };
+    let first = enter(&mut fleet, &first, TaskStage::Active);
+    assert_eq!(first.slots, []);
+
+    let repeat = data_task::repeat_with_stop(&fleet.state, &fleet.shape, &first).expect("a repeat");
+    let repeat = enter(&mut fleet, &repeat, TaskStage::Queued);
+    assert_eq!(step_after(&fleet, &repeat, &VolumeCheck::Due), Step::Check);
+    let repeat = enter(&mut fleet, &repeat, TaskStage::Active);
+    assert_ne!(repeat.slots, []);
+    assert_eq!(data_task::repeat_with_stop(&fleet.state, &fleet.shape, &repeat), None);
+
+    // The same command finds it after a crash.
+    assert!(matches!(admit(&fleet, &plain, NEXT_FENCE), Ok(Admission::Joined(_))));
+}
+
+#[test]
 fn an_archive_is_deleted_only_for_newer_ones_that_are_as_good() {
     // The oldest comes first. `g` is good, `a` has a failed `after`, and `i` is inconsistent.
     for (history, keep, deleted) in [

@@ -202,11 +202,6 @@ async fn save(context: &Context, target: &Target, action: VolumeAction, path: Pa
         print::note(format!("warning: the volume has no files, but {earlier} has"));
     }
     note_losses(if is_snapshot { "the snapshot" } else { "the backup" }, &saved.not_kept);
-    if saved.manifest.is_some_and(|manifest| !manifest.writers_stopped) {
-        print::note(
-            "warning: the files were copied while they could change, so they may be inconsistent; --stop prevents that",
-        );
-    }
     if report.skipped_before && !is_snapshot {
         print::note(
             "warning: the volume's `before` did not run, because it needs a ready node; the backup has only what was there already",
@@ -240,7 +235,13 @@ pub(super) fn note_losses(subject: &str, not_kept: &[NotKept]) {
 /// The size of a copy, and whether its writers were stopped.
 pub(super) fn describe(manifest: Option<&Manifest>) -> String {
     let Some(manifest) = manifest else { return "damaged".to_owned() };
-    let writers = if manifest.writers_stopped { "stopped" } else { "running" };
+    let writers = if manifest.writers_stopped {
+        "stopped"
+    } else if manifest.unchanged {
+        "idle"
+    } else {
+        "running"
+    };
     let files = if manifest.files == 1 { "file" } else { "files" };
     let lost = if manifest.lacks_slots { ", without the slots that are lost" } else { "" };
     format!("{} {files}, {}, writers {writers}{lost}", manifest.files, size(manifest.bytes))

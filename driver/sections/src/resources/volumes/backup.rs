@@ -55,6 +55,7 @@ fn backup(table: &Section<'_>, out: &mut Report) -> Option<Backup> {
     backup.keep = keep.map(|keep| keep.value);
     backup.after = after;
     backup.stop = table.flag("stop", out);
+    backup.never_stops = !backup.stop && table.raw("stop").is_some();
     backup.before = boot::owned(&boot::command_at("before", table, out));
     backup.host = table.text("host", out).map(|host| host.value.to_owned());
     if backup.stop

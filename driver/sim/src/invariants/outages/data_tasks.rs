@@ -9,7 +9,13 @@ use crate::{
     world::{data_tasks::stored_record, work::Effect},
 };
 
-pub(crate) const INVARIANTS: [Invariant; 4] = [
+pub(crate) const INVARIANTS: [Invariant; 5] = [
+    invariant(
+        "archive-of-one-moment",
+        "durability",
+        "no archive is made of a volume that changed during its copy",
+        archive_of_one_moment,
+    ),
     invariant(
         "deleted-claim-stays",
         "durability",
@@ -35,6 +41,13 @@ pub(crate) const INVARIANTS: [Invariant; 4] = [
         slot_data_goes_last,
     ),
 ];
+
+fn archive_of_one_moment(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { .. } = event else { return Ok(()) };
+    let copies_torn = &sim.attachments.data.copies_torn;
+    sim.coverage.count_if(!copies_torn.is_empty());
+    unless(copies_torn.contains(&true), || "an archive has files of different moments".to_owned())
+}
 
 fn deleted_claim_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };

@@ -94,6 +94,10 @@ pub struct Backup {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub stop: bool,
+    /// True for `stop = false`: the writers are never stopped, and files may change during a copy.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub never_stops: bool,
     /// A command to run in a node that writes to the volume, before each backup. May be empty.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -113,6 +117,7 @@ impl Backup {
             keep: None,
             after: Vec::new(),
             stop: false,
+            never_stops: false,
             before: Vec::new(),
             host: None,
         }
@@ -120,7 +125,7 @@ impl Backup {
 
     /// The config keys with their values.
     pub(crate) fn keys(&self, volume: &ResourceName) -> Vec<(String, String)> {
-        let Self { cron, to, keep, after, stop, before, host } = self;
+        let Self { cron, to, keep, after, stop, never_stops, before, host } = self;
         let command = |words: &[String]| {
             (!words.is_empty())
                 .then(|| Canon::list(words.iter().map(|word| Canon::text(word))).write())
@@ -131,7 +136,7 @@ impl Backup {
             ("to", Some(Canon::text(to).write())),
             ("keep", keep.map(|keep| keep.to_string())),
             ("after", command(after)),
-            ("stop", stop.then(|| "true".to_string())),
+            ("stop", (*stop || *never_stops).then(|| stop.to_string())),
             ("before", command(before)),
             ("host", host.as_ref().map(|host| Canon::text(host).write())),
         ];

@@ -178,7 +178,7 @@ pub struct BackupFile {
 pub enum ArchiveQuality {
     /// It lacks a slot whose copy was lost.
     Partial,
-    /// A writer that should have been stopped ran during the copy.
+    /// A writer that should have been stopped ran during the copy. Only versions before 0.2.0 kept such an archive.
     Inconsistent,
     /// The `after` command failed.
     AfterFailed,

@@ -42,7 +42,8 @@ fn redis_data_is_saved_restored_and_never_replaced_by_an_empty_volume() {
     world.drive();
     world.until_state("converged");
     redis(&world, &["set", "k", "first"]);
-    assert_eq!(world.json(&["volume", "snapshot", "data"])["writers_stopped"], false);
+    let saved = world.json(&["volume", "snapshot", "data"]);
+    assert!(saved["unchanged"] == true || saved["writers_stopped"] == true, "{saved}");
     assert_eq!(
         world.json(&["volume", "snapshot", "data", "good", "--stop"])["writers_stopped"],
         true
