@@ -60,9 +60,9 @@ pub mod sqlite {
     //! [`Journal`] is the driver's store, [`reader`] gives read-only access, [`handoff`] transfers an
     //! operation to another controller, and [`maintenance`] verifies, backs up and restores.
 
-    #[doc(hidden)]
-    pub use checkpoint_sqlite::documents;
     pub use checkpoint_sqlite::{
         Journal, JournalLimits, SqliteBackend, handoff, maintenance, reader,
     };
+    #[doc(hidden)]
+    pub use checkpoint_sqlite::{documents, env_values};
 }

@@ -162,7 +162,7 @@ impl Journal {
         let locks = OperationLocks::new(paths.clone());
         let found = (recovered.open_operations.as_slice(), taken.event_dedup);
         let writer = Writer {
-            database: Database::new(conn, taken.holder, found, claim.started)
+            database: Database::new(conn, taken.holder, found, taken.env_values, claim.started)
                 .pruning_as(recovered.shape.as_ref())
                 .logging_to(replication.map(|it| it.log)),
             locks: locks.map_err(|error| OpenError::io(&paths.operation_locks(), error))?,

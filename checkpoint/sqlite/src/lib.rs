@@ -4,7 +4,7 @@
 //! - `schema` has the migrations, and `rows` converts the stored types.
 //! - `maintenance` verifies, backs up, restores and repairs.
 //! - `replica` records the changes that a journal in etcd sends to its copies.
-//! - `local` is the state directory with its locks.
+//! - `local` is the state directory with its locks. `env_values` is the file with the values of env files.
 //!
 //! May depend on: `checkpoint-journal`, `checkpoint-os`, `reconciler-model`.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
@@ -16,6 +16,8 @@ mod compat;
 #[doc(hidden)]
 pub mod documents;
 pub mod empty_journal;
+#[doc(hidden)]
+pub mod env_values;
 pub mod handoff;
 pub mod journal;
 pub mod local;

@@ -25,6 +25,7 @@ use reconciler_model::{
 use rusqlite::{Connection, Params, Row};
 
 use super::{
+    env_values::EnvValues,
     open::Sidecars,
     open_error::{schema_error, sql_error},
     open_read_only::open_reading,
@@ -109,7 +110,12 @@ impl Reader {
     /// Fails if the file is damaged or cannot be read.
     pub fn shape(&self) -> Result<Option<ShapeRow>, OpenError> {
         // The shape and its releases are in several rows.
-        let read = || recovered::current_shape(&*self.conn.unchecked_transaction()?);
+        let read = || {
+            let tx = self.conn.unchecked_transaction()?;
+            // The first read fixes the snapshot, whose values are in their file by then.
+            tx.query_row("SELECT count(*) FROM owner", [], |_row| Ok(()))?;
+            recovered::current_shape(&tx, &EnvValues::beside(&tx)?)
+        };
         read().map_err(|error| self.to_error(error))
     }
 

@@ -12,20 +12,23 @@ use rusqlite::{Connection, OptionalExtension, Row, types::ValueRef};
 
 use super::{
     codec::num,
-    rows::{from_row::FromRow as _, unreadable::read_all},
+    env_values::EnvValues,
+    rows::{self, from_row::FromRow as _, unreadable::read_all},
 };
 
 /// Every open operation with its steps.
 pub(crate) fn open_operations(
     conn: &Connection,
+    values: &EnvValues,
     unreadable: &mut Vec<Unreadable>,
 ) -> rusqlite::Result<Vec<OpenOperation>> {
     let sql = format!(
         "SELECT {} FROM operation WHERE status = 'active' OR closed_at IS NULL ORDER BY id",
         OperationRow::COLUMNS
     );
-    let rows =
-        read_all(conn, &sql, (RowKind::Operation, "node_group"), unreadable, OperationRow::read)?;
+    let rows = read_all(conn, &sql, (RowKind::Operation, "node_group"), unreadable, |row| {
+        rows::operation::read(row, values)
+    })?;
     let sql = format!(
         "SELECT {}, (SELECT node_group FROM operation WHERE id = step.operation) AS node_group \
          FROM step WHERE operation IN (SELECT id FROM operation WHERE status = 'active') ORDER BY id",

@@ -15,6 +15,7 @@ use rusqlite::{Connection, TransactionBehavior};
 
 use super::{
     empty_journal::NoJournal,
+    env_values::EnvValues,
     open_error::{schema_error, sql_error},
     replica::{capture, capture::Replication},
     rows::{
@@ -40,6 +41,7 @@ pub(super) struct Taken {
     /// The confirmed plans.
     pub(super) used: Vec<PlanHash>,
     pub(super) event_dedup: EventDedup,
+    pub(super) env_values: EnvValues,
     pub(super) holder: Holder,
 }
 
@@ -80,6 +82,7 @@ pub(super) fn take(
             capture::begin(&tx)?;
         }
         crate::rows::step::finish_reopened(&tx)?;
+        let env_values = EnvValues::beside(&tx)?;
         let mut recovered = recovered::scan(&tx)?;
         let (used, event_dedup) = (recovered::used_plans(&tx)?, EventDedup::read(&tx)?);
         recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref(), lowest)?;
@@ -111,7 +114,7 @@ pub(super) fn take(
             return Ok(Err(OpenError::Held { dir: paths.dir().to_owned(), owner: None }));
         }
         tx.commit()?;
-        Ok(Ok(Taken { recovered, resources, ledger, used, event_dedup, holder }))
+        Ok(Ok(Taken { recovered, resources, ledger, used, event_dedup, env_values, holder }))
     };
     claim_it().map_err(sql)?
 }

@@ -1,13 +1,19 @@
 //! Describes a loaded file to the driver: where it is, and with which inputs it was loaded.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     os::unix::fs::MetadataExt as _,
     path::{Component, Path, PathBuf},
 };
 
-use reconciler_core::desired::{AppliedInputs, ClusterShape, Origin};
+use reconciler_core::{
+    desired::{AppliedInputs, ClusterShape, Origin},
+    redact::MARK,
+    tree::CollectTree as _,
+};
 
 use super::{
+    assemble::braces::as_template,
     inputs::Inputs,
     load::{OnEdit, Resolved},
 };
@@ -70,6 +76,19 @@ impl Inputs {
 }
 
 impl Resolved {
+    /// The values that the shape has from env files, also in the form that a node's spec gives them.
+    #[doc(hidden)]
+    pub fn env_file_values(&self) -> BTreeSet<String> {
+        if self.driver.is_delivered {
+            return self.loaded.shape.origin().inputs.env_file_values.clone();
+        }
+
+        let variables = self.driver.env_files.values().flat_map(BTreeMap::values);
+        let values = variables.filter_map(|variable| variable.value.as_deref());
+        let plain = values.filter(|value| !value.is_empty() && *value != MARK);
+        plain.flat_map(|value| [value.to_owned(), as_template(value)]).collect_tree()
+    }
+
     /// The shape to send in `Edit::File`. Its origin has the file's path
     /// and `inputs`, which must be those that it was resolved with.
     pub fn shape_to_apply(&self, inputs: &Inputs) -> ClusterShape {
@@ -83,6 +102,7 @@ impl Resolved {
         origin.inputs.overlays = inputs.overlays.iter().map(text).collect();
         origin.inputs.env_files = inputs.env_files.iter().map(text).collect();
         origin.inputs.variables.clone_from(&self.variables);
+        origin.inputs.env_file_values = self.env_file_values();
         origin.options.merge = self.on_edit == OnEdit::Merge;
         self.loaded.shape.with_origin(origin)
     }

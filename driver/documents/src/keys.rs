@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, io, path::Path};
 use checkpoint::{
     etcd::{EncryptionKey, EtcdError},
     model::document::DocumentWrite,
-    sqlite::documents::DocumentReader,
+    sqlite::{documents::DocumentReader, env_values},
 };
 use executor_util::documents::{DocumentStore as _, Files};
 use reconciler_core::tree::CollectTree as _;
@@ -61,11 +61,14 @@ pub fn files(dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
 const IDENTITY: &str = "gateways/identity.pem";
 
 /// Like [`files`], with every other key that a driver on another machine needs. Without the identity
-/// of the gateways, the hosts would refuse each other until all have a new one.
+/// of the gateways, the hosts would refuse each other until all have a new one. The values of env files
+/// go along, because the journal is incomplete without them.
 pub fn of_driver(dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
     let mut keys = files(dir)?;
-    let identity = executor_util::atomic_file::if_found(std::fs::read(dir.join(IDENTITY)))?;
-    keys.extend(identity.map(|identity| (IDENTITY.to_owned(), identity)));
+    for name in [IDENTITY, env_values::FILE] {
+        let content = executor_util::atomic_file::if_found(std::fs::read(dir.join(name)))?;
+        keys.extend(content.map(|content| (name.to_owned(), content)));
+    }
     Ok(keys)
 }
 

@@ -99,6 +99,10 @@ impl Preflight for SecretsReadable {
         _provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let Some(request) = node_request(intent) else { return Box::pin(ready(Ok(()))) };
+        if request.spec.lacks_env_value() {
+            return Box::pin(ready(Err(definite(FailureClass::Auth, Missing::ENV_VALUE))));
+        }
+
         let boot = request.spec.all_secrets();
         if boot.secret_env.is_empty() {
             return Box::pin(ready(Ok(())));

@@ -45,6 +45,11 @@ pub struct Missing {
 }
 
 impl Missing {
+    /// The reason that a spec which lacks a value of an env file starts no node.
+    #[doc(hidden)]
+    pub const ENV_VALUE: &str = "the journal came here without the value of a variable from an env file; \
+        put that value back into the env file and restart the driver, or deploy the present one with `levelhead up`";
+
     /// Describes all of them on one line.
     pub fn summary(all: &[Self]) -> String {
         all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")

@@ -10,6 +10,7 @@ use checkpoint::{
     etcd::Cluster,
     local::{is_disk_full, network_filesystem, paths::StatePaths},
     read_journal,
+    sqlite::env_values,
     store::OpenError,
 };
 use driver_api::Client;
@@ -185,7 +186,19 @@ impl Context {
         if let Err(failure) = context.refresh_shared() {
             context.config.stale = Some(failure);
         }
+        context.supply_env_values();
         Ok(context)
+    }
+
+    /// Completes a journal that has come without the values of the env files, as from a backup or etcd.
+    fn supply_env_values(&self) {
+        let Some(file) = &self.config.resolved else { return };
+        let values = file.env_file_values();
+        if let Err(error) = env_values::supply(self.paths.dir(), values.iter().map(String::as_str))
+        {
+            // Whatever needs the journal next reports its problems.
+            tracing::debug!(%error, "cannot give the journal the values of the env files");
+        }
     }
 
     /// The same run, with its file and its live shape as they are now. It prints nothing.

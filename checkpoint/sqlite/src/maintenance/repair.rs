@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     checksum,
+    env_values::EnvValues,
     local::{paths::StatePaths, run_lock::RunLock},
     open_error::sql_error,
     rows::{event, ownership, recovered},
@@ -149,7 +150,7 @@ impl<'a> Repair<'a> {
         let sql = |error| sql_error(&path, error);
         let findings = verify::check(&mut conn, &path, |_checked| Ok(()))?.findings;
         let (sha256, _counts) = digest::digest(&conn).map_err(sql)?;
-        let shape = recovered::current_shape(&conn).map_err(sql)?;
+        let shape = recovered::current_shape(&conn, &EnvValues::default()).map_err(sql)?;
         let shape = shape.as_ref().map(|row| &*row.shape);
         let (mut repairs, mut refused, mut fixes) = (Vec::new(), Vec::new(), Vec::new());
         for finding in findings {

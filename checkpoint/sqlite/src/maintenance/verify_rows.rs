@@ -12,6 +12,7 @@ use rusqlite::{Connection, Row, types::Type};
 use super::finding::{Finding, Integrity};
 use crate::{
     codec::{decode_error, is_row_error, why},
+    env_values::EnvValues,
     rows::{
         document, event_data, from_row::FromRow as _, ledger, operation_lease, owner, ownership,
         recovered, release, resource, unreadable,
@@ -83,7 +84,7 @@ const TABLES: [Table; 13] = [
     Table {
         name: "rollout",
         key: "node_group",
-        read: |row| recovered::rollout(row).map(drop),
+        read: |row| recovered::rollout(row, &EnvValues::default()).map(drop),
         bad: (Integrity::Degraded, "the update restarts"),
     },
     Table {

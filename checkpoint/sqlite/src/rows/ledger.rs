@@ -17,6 +17,7 @@ use super::{recovered::checked_json, release};
 use crate::{
     checksum::sum,
     codec::{is_row_error, why},
+    env_values::EnvValues,
 };
 
 const SPEND: &str = "spend";
@@ -39,10 +40,11 @@ pub(crate) fn find(conn: &Connection) -> rusqlite::Result<Ledger> {
 
 /// Writes the spend and the record, each only if it has changed.
 pub(crate) fn store(conn: &Connection, ledger: &Ledger) -> rusqlite::Result<()> {
-    put_row(conn, SPEND, ledger)?;
+    let no_values = &EnvValues::default();
+    put_row(conn, SPEND, ledger, no_values)?;
 
     match &ledger.run_record {
-        Some(record) => put_row(conn, RECORD, record),
+        Some(record) => put_row(conn, RECORD, record, no_values),
         None => {
             conn.prepare_cached("DELETE FROM ledger WHERE id = ?1")?.execute([RECORD]).map(drop)
         }
@@ -55,7 +57,7 @@ pub(crate) fn check(row: &Row<'_>) -> rusqlite::Result<()> {
     if id == RECORD.as_bytes() {
         read::<RunRecord>(row).map(drop)
     } else if id.starts_with(release::PREFIX.as_bytes()) {
-        release::read(row).map(drop)
+        release::read(row, &EnvValues::default()).map(drop)
     } else {
         read::<Ledger>(row).map(drop)
     }
@@ -94,8 +96,14 @@ fn read<T: DeserializeOwned>(row: &Row<'_>) -> rusqlite::Result<T> {
 }
 
 /// A row that stays the same is not written, and so not replicated either.
-pub(super) fn put_row(conn: &Connection, id: &str, value: &impl Serialize) -> rusqlite::Result<()> {
+pub(super) fn put_row(
+    conn: &Connection,
+    id: &str,
+    value: &impl Serialize,
+    env_values: &EnvValues,
+) -> rusqlite::Result<()> {
     let json = serde_json::to_vec(value)
+        .and_then(|json| env_values.conceal(json))
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
 
     let sql = "INSERT INTO ledger VALUES (?1, ?2, ?3) \

@@ -23,10 +23,11 @@ use reconciler_model::{
 use rusqlite::{Connection, OptionalExtension, Row, types::Type};
 use serde::de::DeserializeOwned;
 
-use super::{from_row::FromRow as _, operation_lease, owner, release, unreadable::read_all};
+use super::{from_row::FromRow as _, operation_lease, owner, release, shape, unreadable::read_all};
 use crate::{
     checksum,
     codec::{decode_error, number, parsed},
+    env_values::EnvValues,
     scan_operations::open_operations,
 };
 
@@ -41,7 +42,8 @@ pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
     }
     let mut unreadable = Vec::new();
     let owner = owner::find(conn)?;
-    let shape = current_shape(conn)?;
+    let values = &EnvValues::beside(conn)?;
+    let shape = current_shape(conn, values)?;
     let top = |sql: &str| conn.query_row(sql, [], |row| row.get::<_, i64>(0));
     Ok(Recovered {
         fence: owner.as_ref().map_or(Fence::default(), |owner| owner.fence),
@@ -60,10 +62,10 @@ pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
         .next(),
         next_step: StepId::new(top("SELECT coalesce(max(id), 0) FROM step")?.cast_unsigned())
             .next(),
-        records: records(conn, &mut unreadable)?,
+        records: records(conn, values, &mut unreadable)?,
         group_holds: group_holds(conn, &mut unreadable)?,
-        rollouts: rollouts(conn, &mut unreadable)?,
-        open_operations: open_operations(conn, &mut unreadable)?,
+        rollouts: rollouts(conn, values, &mut unreadable)?,
+        open_operations: open_operations(conn, values, &mut unreadable)?,
         events: events_tail(conn, &mut unreadable)?,
         leases: leases(conn, &mut unreadable)?,
         unreadable,
@@ -82,16 +84,22 @@ pub(super) fn check_structure(conn: &Connection, table: &str) -> rusqlite::Resul
 }
 
 /// The current shape. An unreadable one is an error, because nothing can be decided without it.
-pub(crate) fn current_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeRow>> {
-    let Some(mut row) = shape_without_history(conn)? else { return Ok(None) };
-    row.shape = release::join(conn, &row.shape)?.into();
+pub(crate) fn current_shape(
+    conn: &Connection,
+    values: &EnvValues,
+) -> rusqlite::Result<Option<ShapeRow>> {
+    let Some(mut row) = shape_without_history(conn, values)? else { return Ok(None) };
+    row.shape = release::join(conn, &row.shape, values)?.into();
     Ok(Some(row))
 }
 
-pub(crate) fn shape_without_history(conn: &Connection) -> rusqlite::Result<Option<ShapeRow>> {
+pub(crate) fn shape_without_history(
+    conn: &Connection,
+    values: &EnvValues,
+) -> rusqlite::Result<Option<ShapeRow>> {
     let columns = ShapeRow::COLUMNS;
     let sql = format!("SELECT {columns} FROM shape ORDER BY generation DESC LIMIT 1");
-    conn.prepare_cached(&sql)?.query_row([], ShapeRow::read).optional()
+    conn.prepare_cached(&sql)?.query_row([], |row| shape::read(row, values)).optional()
 }
 
 /// Reads a JSON column, and verifies the checksum over the key and the value.
@@ -100,19 +108,25 @@ pub(super) fn checked_json<T: DeserializeOwned>(
     key: &str,
     value: &str,
 ) -> rusqlite::Result<T> {
+    EnvValues::default().parse(checked(row, key, value)?)
+}
+
+/// The JSON in a column, if the checksum over the key and the value holds.
+pub(super) fn checked<'r>(row: &'r Row<'_>, key: &str, value: &str) -> rusqlite::Result<&'r [u8]> {
     let json = row.get_ref(value)?.as_blob()?;
     checksum::check(row, &[row.get_ref(key)?.as_bytes()?, json])?;
-    serde_json::from_slice(json).map_err(|error| decode_error(Type::Blob, error))
+    Ok(json)
 }
 
 fn records(
     conn: &Connection,
+    values: &EnvValues,
     unreadable: &mut Vec<Unreadable>,
 ) -> rusqlite::Result<Vec<NodeRecord>> {
     let mut interner = Interner::default();
     let sql = "SELECT slot, record, sum FROM record";
     let mut all = read_all(conn, sql, (RowKind::Record, "slot"), unreadable, |row| {
-        let mut record = record(row)?;
+        let mut record = record_with(row, values)?;
         interner.intern(&mut record);
         Ok(record)
     })?;
@@ -120,10 +134,14 @@ fn records(
     Ok(all)
 }
 
-/// One slot's record.
+/// One slot's record, without the values of env files.
 pub(crate) fn record(row: &Row<'_>) -> rusqlite::Result<NodeRecord> {
+    record_with(row, &EnvValues::default())
+}
+
+fn record_with(row: &Row<'_>, values: &EnvValues) -> rusqlite::Result<NodeRecord> {
     let slot: LogicalNodeId = parsed(row, "slot")?;
-    let record: NodeRecord = checked_json(row, "slot", "record")?;
+    let record: NodeRecord = values.parse(checked(row, "slot", "record")?)?;
     if record.slot != slot {
         return Err(decode_error(Type::Blob, format!("the record is for {}", record.slot)));
     }
@@ -136,8 +154,8 @@ pub(crate) fn group_hold(row: &Row<'_>) -> rusqlite::Result<(GroupId, Hold)> {
 }
 
 /// One group's rollout.
-pub(crate) fn rollout(row: &Row<'_>) -> rusqlite::Result<(GroupId, Rollout)> {
-    Ok((parsed(row, "node_group")?, checked_json(row, "node_group", "rollout")?))
+pub(crate) fn rollout(row: &Row<'_>, values: &EnvValues) -> rusqlite::Result<(GroupId, Rollout)> {
+    Ok((parsed(row, "node_group")?, values.parse(checked(row, "node_group", "rollout")?)?))
 }
 
 /// Makes records with equal specs and policies share one allocation, as they did before they were
@@ -175,10 +193,11 @@ fn group_holds(
 
 fn rollouts(
     conn: &Connection,
+    values: &EnvValues,
     unreadable: &mut Vec<Unreadable>,
 ) -> rusqlite::Result<Vec<(GroupId, Rollout)>> {
     let sql = "SELECT node_group, rollout, sum FROM rollout ORDER BY node_group";
-    read_all(conn, sql, (RowKind::Rollout, "node_group"), unreadable, rollout)
+    read_all(conn, sql, (RowKind::Rollout, "node_group"), unreadable, |row| rollout(row, values))
 }
 
 /// The leases on open operations. A journal last written by an older version has none.

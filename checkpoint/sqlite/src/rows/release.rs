@@ -9,8 +9,11 @@ use std::collections::BTreeSet;
 use reconciler_model::{desired::ClusterShape, release::Row as HistoryRow};
 use rusqlite::{Connection, Row};
 
-use super::{ledger::put_row, recovered::checked_json};
-use crate::codec::{is_row_error, why};
+use super::{ledger::put_row, recovered::checked};
+use crate::{
+    codec::{is_row_error, why},
+    env_values::EnvValues,
+};
 
 pub(crate) const PREFIX: &str = "~releases/";
 
@@ -18,7 +21,11 @@ const SELECT: &str =
     "SELECT id, record, sum FROM ledger WHERE id > ?1 AND id < ?1 || '~' ORDER BY id";
 
 /// Stores the history of `shape` in place of any other, and returns the shape without it.
-pub(crate) fn store(conn: &Connection, shape: &ClusterShape) -> rusqlite::Result<ClusterShape> {
+pub(crate) fn store(
+    conn: &Connection,
+    shape: &ClusterShape,
+    values: &EnvValues,
+) -> rusqlite::Result<ClusterShape> {
     let (plain, rows) = shape.split_history();
 
     let mut select = conn.prepare_cached(SELECT)?;
@@ -27,7 +34,7 @@ pub(crate) fn store(conn: &Connection, shape: &ClusterShape) -> rusqlite::Result
 
     for row in rows {
         let key = format!("{PREFIX}{}", row.key());
-        put_row(conn, &key, &row)?;
+        put_row(conn, &key, &row, values)?;
         dropped.remove(&key);
     }
     for key in dropped {
@@ -37,14 +44,18 @@ pub(crate) fn store(conn: &Connection, shape: &ClusterShape) -> rusqlite::Result
 }
 
 /// The stored shape `plain` with its history. A damaged row costs only the rollbacks that need it.
-pub(crate) fn join(conn: &Connection, plain: &ClusterShape) -> rusqlite::Result<ClusterShape> {
+pub(crate) fn join(
+    conn: &Connection,
+    plain: &ClusterShape,
+    values: &EnvValues,
+) -> rusqlite::Result<ClusterShape> {
     // Release 0.1 has no such table, and no releases.
     if !conn.table_exists(None, "ledger")? {
         return Ok(plain.clone());
     }
 
     let mut rows = Vec::new();
-    for row in conn.prepare_cached(SELECT)?.query_map([PREFIX], read)? {
+    for row in conn.prepare_cached(SELECT)?.query_map([PREFIX], |row| read(row, values))? {
         match row {
             Err(error) if is_row_error(&error) => {
                 tracing::error!(why = why(&error), "cannot read a release");
@@ -55,6 +66,6 @@ pub(crate) fn join(conn: &Connection, plain: &ClusterShape) -> rusqlite::Result<
     Ok(plain.join_history(rows))
 }
 
-pub(super) fn read(row: &Row<'_>) -> rusqlite::Result<HistoryRow> {
-    checked_json(row, "id", "record")
+pub(super) fn read(row: &Row<'_>, values: &EnvValues) -> rusqlite::Result<HistoryRow> {
+    values.parse(checked(row, "id", "record")?)
 }

@@ -53,7 +53,7 @@ impl Apply<'_> {
         let read = |row: &Row<'_>| {
             let read = OperationRow::read(row);
             let is_intact = read.as_ref().is_ok_and(|operation| operation.checkpoint.is_ok());
-            let target_ok = compensation(row).is_ok();
+            let target_ok = compensation(row, self.env_values).is_ok();
             let plan_ok = parsed_if_any::<reconciler_model::id::PlanHash>(row, "rollback_plan");
             let checkpoint: Result<OperationCheckpoint, _> =
                 row.get_ref("checkpoint")?.as_str().unwrap_or_default().parse();

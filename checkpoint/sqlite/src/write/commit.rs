@@ -28,6 +28,7 @@ use super::{
 use crate::{
     checksum::sum,
     codec::{num, time},
+    env_values::EnvValues,
     rows::{document, event_data, ledger, operation_lease::Holder, ownership, recovered, release},
 };
 
@@ -62,6 +63,7 @@ pub(crate) struct Apply<'a> {
     pub(crate) holder: &'a Holder,
     pub(crate) current: &'a mut LatestSteps,
     event_dedup: &'a mut EventDedup,
+    pub(crate) env_values: &'a mut EnvValues,
     /// The new row of each event of the commit, or `None` for a repeat.
     event_rows: Vec<Option<u64>>,
     pub(crate) rows: u64,
@@ -77,12 +79,14 @@ impl<'a> Apply<'a> {
         holder: &'a Holder,
         current: &'a mut LatestSteps,
         event_dedup: &'a mut EventDedup,
+        env_values: &'a mut EnvValues,
     ) -> Self {
         Self {
             conn,
             holder,
             current,
             event_dedup,
+            env_values,
             event_rows: Vec::new(),
             rows: 0,
             taken: None,
@@ -112,7 +116,7 @@ impl<'a> Apply<'a> {
         let RecordWrite::Put(record) = write else {
             return self.run("DELETE FROM record WHERE slot = ?1", [slot]).map(drop);
         };
-        let json = encode("a record", record)?;
+        let json = self.encode_specs("a record", record)?;
         let values = params![slot, json, sum(&[slot.as_bytes(), &json])];
         // The row usually exists, and an upsert would build the new row before finding that out.
         if self.run("UPDATE record SET record = ?2, sum = ?3 WHERE slot = ?1", values)? == 0 {
@@ -135,6 +139,15 @@ impl<'a> Apply<'a> {
             // Written with its commit.
             ResourceWrite::EventData(_) => Ok(()),
         }
+    }
+
+    /// Like [`encode`], for a value with the specs of nodes, which may have values of env files.
+    pub(crate) fn encode_specs(
+        &self,
+        what: &str,
+        value: &impl Serialize,
+    ) -> Result<Vec<u8>, Fault> {
+        self.env_values.conceal(encode(what, value)?).map_err(|source| unencodable(what, source))
     }
 
     fn put_json(&mut self, table: &str, id: &str, json: &[u8]) -> Applied {
@@ -170,14 +183,16 @@ impl CommitRows for Apply<'_> {
     }
 
     fn current_shape(&mut self) -> Result<Option<ShapeRow>, Fault> {
-        Ok(recovered::shape_without_history(self.conn)?)
+        Ok(recovered::shape_without_history(self.conn, self.env_values)?)
     }
 
     fn put_shape(&mut self, row: &ShapeRow) -> Applied {
         let sql = "INSERT OR REPLACE INTO shape (generation, shape, source, who, plan, \
                    file_digest, at, sum) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
         let generation = row.shape.generation.get();
-        let json = encode("the shape", &release::store(self.conn, &row.shape)?)?;
+        self.env_values.keep(self.conn, &row.shape)?;
+        let plain = release::store(self.conn, &row.shape, self.env_values)?;
+        let json = self.encode_specs("the shape", &plain)?;
         let values = params![
             num(generation),
             json,
@@ -217,7 +232,7 @@ impl CommitRows for Apply<'_> {
         match &write.rollout {
             Some(rollout) => {
                 let sql = "INSERT OR REPLACE INTO rollout VALUES (?1, ?2, ?3)";
-                let json = encode("an update", rollout)?;
+                let json = self.encode_specs("an update", rollout)?;
                 self.run(sql, params![group, json, sum(&[group.as_bytes(), &json])])
             }
             None => self.run("DELETE FROM rollout WHERE node_group = ?1", [group]),
@@ -284,10 +299,12 @@ impl OwnershipRows for Apply<'_> {
     }
 }
 
-pub(crate) fn encode(what: &str, value: &impl Serialize) -> Result<Vec<u8>, Fault> {
+fn encode(what: &str, value: &impl Serialize) -> Result<Vec<u8>, Fault> {
     let mut json = Vec::with_capacity(JSON_LEN);
-    serde_json::to_writer(&mut json, value).map_err(|source| {
-        Fault::Refused(StoreError::Encode { what: what.to_owned(), source: source.into() })
-    })?;
+    serde_json::to_writer(&mut json, value).map_err(|source| unencodable(what, source))?;
     Ok(json)
+}
+
+fn unencodable(what: &str, source: serde_json::Error) -> Fault {
+    Fault::Refused(StoreError::Encode { what: what.to_owned(), source: source.into() })
 }

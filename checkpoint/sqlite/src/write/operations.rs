@@ -17,7 +17,7 @@ use reconciler_model::{
 use rusqlite::{OptionalExtension, Row, params};
 
 use super::{
-    commit::{Applied, Apply, Fault, encode},
+    commit::{Applied, Apply, Fault},
     latest_steps::LatestStep,
 };
 use crate::{
@@ -28,7 +28,10 @@ use crate::{
 
 impl OperationRows for Apply<'_> {
     fn insert_operation(&mut self, row: OperationRow) -> Result<bool, Fault> {
-        let rollback = row.compensation.map(|it| encode("a rollback target", &it)).transpose()?;
+        let rollback = row
+            .compensation
+            .map(|target| self.encode_specs("a rollback target", &target))
+            .transpose()?;
         let sum = rollback.as_ref().map(|json| sum(&[&num(row.id.get()).to_le_bytes(), json]));
         let sql = "INSERT INTO operation (id, node_group, plan, fence, status, checkpoint, goals, \
                    opened_at, updated_at, compensation, sum) \
@@ -136,7 +139,7 @@ impl OperationRows for Apply<'_> {
             row.key.to_string(),
             num(row.fence.get()),
             num(intent.timeout.get()),
-            encode("an intent", &intent.action)?,
+            self.encode_specs("an intent", &intent.action)?,
             row.checkpoint.as_ref().ok().map(ToString::to_string),
             time(row.started_at),
             row.direction.as_str(),

@@ -24,6 +24,7 @@ use super::{
     thread::Job,
 };
 use crate::{
+    env_values::EnvValues,
     replica::{capture, capture::Log},
     rows::{document, operation_lease, operation_lease::Holder, owner},
     scan_operations::open_operations,
@@ -44,6 +45,7 @@ pub(crate) struct Database {
     holder: Holder,
     current: LatestSteps,
     event_dedup: EventDedup,
+    env_values: EnvValues,
     pruner: Pruner,
     /// The time of the newest commit.
     at: Timestamp,
@@ -60,6 +62,7 @@ impl Database {
         conn: Connection,
         holder: Holder,
         (open, event_dedup): (&[OpenOperation], EventDedup),
+        env_values: EnvValues,
         at: Timestamp,
     ) -> Self {
         let (current, pruner, written) = (LatestSteps::of(open), Pruner::new(), Written::default());
@@ -68,6 +71,7 @@ impl Database {
             holder,
             current,
             event_dedup,
+            env_values,
             pruner,
             at,
             written,
@@ -110,8 +114,13 @@ impl Database {
     }
 
     fn write(&mut self, rows: impl FnOnce(&mut Apply<'_>) -> Applied) -> Result<(), StoreError> {
-        let mut apply =
-            Apply::new(&self.conn, &self.holder, &mut self.current, &mut self.event_dedup);
+        let mut apply = Apply::new(
+            &self.conn,
+            &self.holder,
+            &mut self.current,
+            &mut self.event_dedup,
+            &mut self.env_values,
+        );
         rows(&mut apply).map_err(|fault| match fault {
             Fault::Refused(refusal) => refusal,
             Fault::Sql(error) => failure(error),
@@ -131,8 +140,9 @@ impl Database {
         &mut self,
         mut jobs: impl Iterator<Item = &'a Job>,
     ) -> Result<(), StoreError> {
-        self.current =
-            LatestSteps::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
+        self.current = LatestSteps::of(
+            &open_operations(&self.conn, &self.env_values, &mut Vec::new()).map_err(failure)?,
+        );
         self.event_dedup = EventDedup::read(&self.conn).map_err(failure)?;
         jobs.try_for_each(|(_, commit, writes)| self.apply(commit, writes))
     }

@@ -1,6 +1,7 @@
 //! Commits, reads and history retention.
 
 mod batch;
+mod env_values;
 mod event_data;
 mod history;
 mod memory;

@@ -8,6 +8,13 @@ use std::ops::Range;
 use driver_syntax::diagnostics::suggest::nearest;
 use executor_util::placeholder::{self, BRACE, EMBEDDED_PREFIX, PREFIXES, Placeholder};
 
+/// The text in a spec that gives a node exactly `value`.
+pub(crate) fn as_template(value: &str) -> String {
+    let mut text = Mixed::default();
+    text.push_value(value);
+    text.template(true)
+}
+
 /// A text, and the parts of it that are the values of variables.
 #[derive(Default)]
 pub(super) struct Mixed {

@@ -1,6 +1,6 @@
 //! Turns a config file, its overlays, templates and variables into the tree that the readers see.
 
-mod braces;
+pub(crate) mod braces;
 pub(crate) mod document;
 mod env_files;
 mod environment;

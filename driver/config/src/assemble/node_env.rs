@@ -15,7 +15,7 @@ use toml::{
 };
 
 use super::{
-    braces::Mixed,
+    braces::as_template,
     env_files::EnvFile,
     fill::{Filler, Place, Problem, holds_credential},
     scope::Use,
@@ -255,9 +255,7 @@ impl Filler {
             self.node.add_secret(name.to_owned(), reference.to_string(), span);
             return Ok(None);
         }
-        let mut text = Mixed::default();
-        text.push_value(&value);
-        Ok(Some(text.template(true)))
+        Ok(Some(as_template(&value)))
     }
 }
 

@@ -46,7 +46,7 @@ use super::{
     release_notes, releases,
     resources::ResourcePlan,
     run_notes,
-    secrets::SecretNeeds,
+    secrets::{SecretNeeds, check_env_values},
     supply::SupplyCheck,
     to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
     unchecked::Unchecked,
@@ -282,6 +282,7 @@ impl PlanJob {
         self.coverage.get_or_init(coverage).bind(&mut plan, &self.cluster, &self.target);
         Claim::describe(&self.claims.taken, &mut plan, &self.target);
         self.new_ports.check()?;
+        check_env_values(&plan, &self.target)?;
         placement::check(&placed)?;
         capacity::check_capacity(
             &plan,

@@ -14,7 +14,8 @@ use reconciler_core::{
     effect::{ActionKind, CommandKind},
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord},
-    plan::{LifecyclePlan, PlanStep},
+    plan::{ChangeKind, LifecyclePlan, PlanStep},
+    tree::CollectTree as _,
 };
 
 use super::unchecked::Unchecked;
@@ -131,6 +132,21 @@ impl SecretNeeds {
             ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::SecretUnavailable)
         })
     }
+}
+
+/// Refuses a plan that would stop working nodes for new ones which cannot start.
+pub(super) fn check_env_values(plan: &LifecyclePlan, target: &ClusterShape) -> Result<(), Refusal> {
+    let replaced = plan.changes.iter().filter(|change| change.kind == ChangeKind::Replace);
+    let groups: BTreeSet<&GroupId> = replaced.map(|change| &change.slot.group).collect_tree();
+    for group in groups.into_iter().filter_map(|name| target.group(name)) {
+        if group.spec.lacks_env_value() {
+            let message = format!("group {} cannot start: {}", group.group, Missing::ENV_VALUE);
+            return Err(
+                refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::SecretUnavailable)
+            );
+        }
+    }
+    Ok(())
 }
 
 /// True for a step that creates or starts a node. Stopping one needs no secrets.

@@ -282,7 +282,7 @@ impl RunNodeGroupSpec {
     /// Returns the group with its digest recomputed, since digests of different versions cannot be
     /// compared.
     pub(super) fn redigested(&self) -> Self {
-        Self { revision: self.spec.revision(), ..self.clone() }
+        Self { revision: self.spec.revision_or(self.revision), ..self.clone() }
     }
 }
 

@@ -67,7 +67,7 @@ impl ClusterState {
             let mut rollout = stored.clone();
             rollout.target = self.renamed.get(&stored.target).copied().unwrap_or(stored.target);
             if let Some(prior) = &mut rollout.prior {
-                prior.revision = prior.spec.revision();
+                prior.revision = prior.spec.revision_or(prior.revision);
             }
             if rollout != stored {
                 self.dirty_rollouts.insert(group.clone());
@@ -87,7 +87,8 @@ impl ClusterState {
         for (group, rollout) in &mut self.rollouts {
             let wanted = stored.and_then(|shape| shape.group(group));
             let wanted = wanted.filter(|wanted| wanted.revision == rollout.target);
-            let target = wanted.map_or(rollout.target, |wanted| wanted.spec.revision());
+            let target =
+                wanted.map_or(rollout.target, |wanted| wanted.spec.revision_or(wanted.revision));
             if target != rollout.target {
                 rollout.target = target;
                 self.dirty_rollouts.insert(group.clone());

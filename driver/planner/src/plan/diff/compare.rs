@@ -14,6 +14,7 @@ use reconciler_core::{
 use super::{
     deploy,
     keys::{Keys, duration},
+    private::PrivateValues,
     value::{Value, format_pair, quoted},
 };
 
@@ -26,6 +27,7 @@ pub(crate) fn config_changes(
     base: &ClusterShape,
     target: &ClusterShape,
 ) -> Vec<ConfigChange> {
+    let private = &PrivateValues::of(base, target);
     let mut changes = Vec::new();
     for new in target.groups() {
         let name = &new.group;
@@ -45,7 +47,7 @@ pub(crate) fn config_changes(
             let mut before = Keys::of_spec(&spec);
             let mut after = Keys::of_spec(&new.spec);
             deploy::describe_redeploy(&mut before, &mut after, target.origin(), new);
-            changes.extend(compare(name, has_nodes, &before, &after));
+            changes.extend(compare(name, has_nodes, &before, &after, private));
         }
         let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
             let keys = Keys::of_policy(group, shape.settings(name));
@@ -54,11 +56,11 @@ pub(crate) fn config_changes(
         if old != new || base.settings(name) != target.settings(name) {
             let (mut old, mut new) = (policy(old, base), policy(new, target));
             deploy::hide_added_surge([&mut old, &mut new], [base, target], name);
-            changes.extend(compare(name, false, &old, &new));
+            changes.extend(compare(name, false, &old, &new, private));
         }
     }
     changes.extend(guardrails(base.guardrails(), target.guardrails()));
-    changes.extend(run_settings(base, target));
+    changes.extend(run_settings(base, target, private));
     changes.extend(deploy::input_changes(base, target));
     changes
 }
@@ -68,13 +70,19 @@ pub fn changed_keys(old: &RunNodeGroupSpec, new: &RunNodeGroupSpec, file: &Origi
     const LISTED: usize = 8;
     let (mut before, mut after) = (Keys::of_spec(&old.spec), Keys::of_spec(&new.spec));
     deploy::describe_redeploy(&mut before, &mut after, file, new);
-    let changes = compare(&new.group, true, &before, &after);
+    let changes = compare(&new.group, true, &before, &after, &PrivateValues::default());
     let has_cause = changes.iter().any(|change| !change.is_derived());
     let changes = changes.into_iter().filter(|change| !(has_cause && change.is_derived()));
     changes.filter_map(|change| Some(change.in_group()?.1.to_owned())).take(LISTED).collect()
 }
 
-fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<ConfigChange> {
+fn compare(
+    group: &GroupId,
+    replaces: bool,
+    old: &Keys,
+    new: &Keys,
+    private: &PrivateValues,
+) -> Vec<ConfigChange> {
     let keys: BTreeSet<&String> = old.0.keys().chain(new.0.keys()).collect_tree();
     let change = |key: &String| {
         let (old, new) = (old.0.get(key), new.0.get(key));
@@ -83,7 +91,8 @@ fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<Confi
             None => !old.or(new)?.is_default,
         };
         differs.then(|| {
-            let values = format_pair(old.map(|entry| &entry.value), new.map(|entry| &entry.value));
+            let values =
+                private.format_pair(old.map(|entry| &entry.value), new.map(|entry| &entry.value));
             ConfigChange::new(Some(group), key, values, replaces)
         })
     };
@@ -91,13 +100,19 @@ fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<Confi
 }
 
 /// The settings of a new run are not listed, like the keys of a new group.
-fn run_settings(base: &ClusterShape, target: &ClusterShape) -> Vec<ConfigChange> {
+fn run_settings(
+    base: &ClusterShape,
+    target: &ClusterShape,
+    private: &PrivateValues,
+) -> Vec<ConfigChange> {
     let [old, new] = [base, target].map(|shape| shown_settings(shape.run_settings()));
     let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect_tree();
     let changed =
         keys.into_iter().filter(|key| base.groups().len() > 0 && old.get(*key) != new.get(*key));
     changed
-        .map(|key| ConfigChange::new(None, key, format_pair(old.get(key), new.get(key)), false))
+        .map(|key| {
+            ConfigChange::new(None, key, private.format_pair(old.get(key), new.get(key)), false)
+        })
         .collect()
 }
 
@@ -204,7 +219,8 @@ mod tests {
             labels: [("api-token".into(), "new".into()), ("a.io/tier".into(), "db".into())].into(),
             disk_gib: Some(10),
         });
-        let changes = compare(&"web".parse().unwrap(), false, &old, &new);
+        let changes =
+            compare(&"web".parse().unwrap(), false, &old, &new, &PrivateValues::default());
         let lines: Vec<_> = changes.iter().map(ConfigChange::line).collect();
         let expected = [
             r#"~ shape.cpus: "0.5" -> "2""#,

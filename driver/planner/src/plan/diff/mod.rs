@@ -3,4 +3,5 @@
 pub mod compare;
 mod deploy;
 mod keys;
+mod private;
 mod value;

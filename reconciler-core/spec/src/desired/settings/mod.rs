@@ -4,6 +4,7 @@ pub(crate) mod attachments;
 pub(crate) mod autoscale;
 pub mod code;
 pub(crate) mod container;
+mod env_values;
 pub(crate) mod failed_updates;
 mod files;
 pub(crate) mod group;

@@ -113,6 +113,10 @@ pub struct AppliedInputs {
     pub env_files: Vec<String>,
     /// The variables that were taken from the environment.
     pub variables: BTreeMap<String, String>,
+    /// The values that were taken from env files. The journal stores them in a file of their own.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub env_file_values: BTreeSet<String>,
 }
 
 /// A group as its file declared it, before any live edit.
@@ -208,6 +212,7 @@ impl Origin {
             overlays: Vec::new(),
             env_files: Vec::new(),
             variables: BTreeMap::new(),
+            env_file_values: BTreeSet::new(),
         },
         groups: BTreeMap::new(),
         migrations: BTreeMap::new(),

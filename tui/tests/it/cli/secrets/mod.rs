@@ -3,6 +3,7 @@
 pub(crate) mod clients;
 pub(crate) mod commands;
 mod delivery;
+mod env_files;
 pub(crate) mod file_modes;
 pub(crate) mod logs;
 mod read_only;

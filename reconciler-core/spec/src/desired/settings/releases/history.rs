@@ -311,6 +311,7 @@ impl KeptShape {
         let mut origin = Origin::default();
         origin.groups.clone_from(&live.origin().groups);
         origin.defaults.clone_from(&live.origin().defaults);
+        origin.inputs.env_file_values.clone_from(&live.origin().inputs.env_file_values);
 
         let shape = live.without_expiry().with_origin(origin).with_failed_updates([]);
         Self { release, shape, has_only_code: live.origin().down }
