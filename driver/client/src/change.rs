@@ -3,7 +3,7 @@
 use driver_api::RequestError;
 use driver_controller::{options::Options, snapshot::orphans};
 use driver_event_loop::providers::StartError;
-use driver_planner::plan::deploy::FollowedTags;
+use driver_planner::plan::{deploy::FollowedTags, secrets::RunningSecrets};
 use driver_protocol::{Accepted, Change, Consent, Plan, Refusal, Requester};
 use executor_dispatch::supply::Verifier;
 
@@ -78,6 +78,7 @@ impl Offline {
         driver_event_loop::inventory::gpus::observe(&mut state, options, &providers, edit).await;
         let tags = FollowedTags::of(edit, state.shape());
         tags.note_moved(&images(&providers, tags.lookups()).await, &mut change.edit);
+        note_changed_secrets(&state, &mut change);
         let mut job = state.prepare_plan(&change, (options.clock)())?;
         let found = images(&providers, job.image_requests()).await;
         job.set_images(found)?;
@@ -115,7 +116,15 @@ impl Offline {
                 .iter()
                 .map(orphans::as_listed),
         );
-        let view = state.prepare_plan(change, (options.clock)())?.view()?;
+        let mut change = change.clone();
+        note_changed_secrets(&state, &mut change);
+        let view = state.prepare_plan(&change, (options.clock)())?.view()?;
         Ok(Plan { offline: true, ..view })
+    }
+}
+
+fn note_changed_secrets(controller: &driver_controller::Controller, change: &mut Change) {
+    if let Some(secrets) = RunningSecrets::of(&change.edit, controller.state()) {
+        secrets.note_changed(&mut change.edit);
     }
 }

@@ -64,6 +64,7 @@ pub struct Offline {
     pub(super) event_details: EventDetails,
     resources: Vec<ResourceRecord>,
     ledger: Ledger,
+    paths: StatePaths,
 }
 
 impl Offline {
@@ -82,7 +83,7 @@ impl Offline {
             Err(OpenError::Missing { .. }) => Default::default(),
             Err(error) => return Err(error.into()),
         };
-        Ok(Self { recovered, event_details, resources, ledger })
+        Ok(Self { recovered, event_details, resources, ledger, paths: paths.clone() })
     }
 
     /// True if a driver holds the run lock.
@@ -239,6 +240,7 @@ impl Offline {
     /// Registers the secrets that this run's nodes may have received, so that `secrets` can redact
     /// their output, or withhold it if a secret cannot be read.
     pub fn expect_secrets(&self, secrets: &Secrets) {
+        secrets.read_history(self.paths.dir());
         secrets::expect(&self.recovered, secrets);
     }
 

@@ -8,7 +8,7 @@ use std::{
 use driver_protocol::DriftView;
 use executor_plugin::Warning;
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, GroupKind},
     drift::{DriftKind, OutdatedOptions, Repair, Severity, outdated_options},
     id::{GroupId, ProviderName},
     observed::{ClusterState, NodeRecord},
@@ -38,7 +38,9 @@ pub fn as_drift<'a>(
         }
     }
 
-    drift.extend(outdated_options(cluster, wanted).iter().map(options_drift));
+    drift.extend(
+        outdated_options(cluster, wanted).iter().map(|outdated| options_drift(outdated, wanted)),
+    );
     drift.sort_by(|a, b| (&a.subject, a.kind).cmp(&(&b.subject, b.kind)));
     drift
 }
@@ -111,9 +113,18 @@ fn warning_drift(subject: String, warning: &Warning, live: &ClusterShape) -> Dri
 }
 
 /// Values are not shown, because only their digests are recorded.
-fn options_drift(OutdatedOptions { group, names, nodes }: &OutdatedOptions<'_>) -> DriftView {
+fn options_drift(
+    OutdatedOptions { group, names, nodes }: &OutdatedOptions<'_>,
+    wanted: &ClusterShape,
+) -> DriftView {
     let names = names.iter().copied().collect::<Vec<_>>().join(", ");
-    let command = format!("levelhead restart --rolling {group}");
+    let is_service =
+        wanted.group(group).is_some_and(|group| group.policy.kind == GroupKind::Service);
+    let advice = if is_service {
+        "`levelhead up` applies the new ones"
+    } else {
+        "a job keeps those until it ends"
+    };
     let subject = if *nodes == 1 { "1 node was".to_owned() } else { format!("{nodes} nodes were") };
 
     DriftView {
@@ -123,11 +134,9 @@ fn options_drift(OutdatedOptions { group, names, nodes }: &OutdatedOptions<'_>) 
         repair: Repair::Person,
         expected: "the declared options".to_owned(),
         found: format!("different {names}"),
-        reason: format!(
-            "{subject} started with other options; run `{command}` to apply the new ones"
-        ),
+        reason: format!("{subject} started with other options; {advice}"),
         detail: format!("desired=the declared options;observed=other {names}"),
-        way_out: Some(command),
+        way_out: is_service.then(|| "levelhead up".to_owned()),
     }
 }
 

@@ -205,6 +205,7 @@ fn on_journal(
     (journal, recovered): (Journal, Recovered),
     (mailbox, inbox): (mpsc::UnboundedSender<Message>, mpsc::UnboundedReceiver<Message>),
 ) -> Result<Driver, StartError> {
+    options.secrets.own_history(options.paths.dir());
     let holdings =
         Holdings { nodes: &recovered.records, resources: &journal.recovered_resources() };
     let (providers, guards) = build_providers(&options, holdings, true)?;

@@ -10,7 +10,7 @@ use reconciler_model::{
     effect::{
         Action, CommandKind, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest,
     },
-    id::ProviderName,
+    id::{LogicalNodeId, ProviderName},
     time::Timestamp,
 };
 
@@ -107,14 +107,20 @@ impl Preflight for SecretsReadable {
         if boot.secret_env.is_empty() {
             return Box::pin(ready(Ok(())));
         }
-        Box::pin(check_secrets(self.0.of(request.revision), boot.into_owned()))
+        let is_start = intent.action.kind() == CommandKind::StartBootstrap;
+        let starting = (is_start && !request.spec.is_one_off()).then(|| request.slot.clone());
+        Box::pin(check_secrets(self.0.of(request.revision), boot.into_owned(), starting))
     }
 }
 
 /// Reads the secrets on a blocking thread. A missing one needs an operator, so it is reported as an
-/// `Auth` failure.
-async fn check_secrets(secrets: Secrets, boot: BootSpec) -> Result<(), EffectFailure> {
-    let reading = spawn_blocking(move || secrets.refresh(&boot).map(drop));
+/// `Auth` failure. The values are recorded for the slot that is `starting` with them, if any.
+async fn check_secrets(
+    secrets: Secrets,
+    boot: BootSpec,
+    starting: Option<LogicalNodeId>,
+) -> Result<(), EffectFailure> {
+    let reading = spawn_blocking(move || secrets.refresh(&boot, starting.as_ref()).map(drop));
     match within(INSPECT_TIMEOUT, reading).await {
         Finish::Done(Ok(Ok(()))) => Ok(()),
         Finish::Done(Ok(Err(missing))) => {
@@ -183,7 +189,7 @@ mod tests {
             // Occupy the only blocking thread, as a hanging read would.
             let (end, ended) = channel::<()>();
             let hangs = tokio::task::spawn_blocking(move || ended.recv());
-            let reading = tokio::spawn(check_secrets(secrets.clone(), boot));
+            let reading = tokio::spawn(check_secrets(secrets.clone(), boot, None));
             for _turn in 0..100 {
                 tokio::task::yield_now().await;
             }

@@ -11,6 +11,7 @@ mod compat;
 pub mod credential;
 #[doc(hidden)]
 pub mod document;
+mod history;
 pub mod redact;
 mod source;
 pub mod variables;
@@ -19,6 +20,7 @@ mod versions;
 #[doc(hidden)]
 pub mod written;
 
+pub use history::FILE as HISTORY_FILE;
 pub use redact::{lines::Lines, matcher::Needles};
 pub use source::Secret;
 pub use vault::Shipped;

@@ -4,21 +4,24 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    path::PathBuf,
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
     time::Instant,
 };
 
 use executor_agent_api::join_token::Grants;
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::{BootSpec, ClusterShape, NodeSpec, SecretRef},
-    id::{GroupId, RevisionDigest},
+    id::{GroupId, LogicalNodeId, RevisionDigest},
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
     commands::{Commands, Rerun},
     credential,
+    history::{History, Values},
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
     source::{self, Secret},
     versions::{Reader, Versions},
@@ -85,6 +88,7 @@ struct Shared {
     /// On a host: the secrets that the driver has sent, which are the only ones.
     shipped: Option<RwLock<BTreeMap<(Reader, SecretRef), Shipped>>>,
     versions: RwLock<Versions>,
+    history: Mutex<History>,
     /// The issuer of join tokens, once the driver is listening for agents.
     grants: RwLock<Option<Arc<Grants>>>,
 }
@@ -192,14 +196,95 @@ impl Secrets {
     }
 
     /// Like [`Self::resolve`], before a node starts. It runs the commands of `cmd:` references again
-    /// unless they have just run, so call it on a thread that may block.
+    /// unless they have just run, so call it on a thread that may block. It records the values for the
+    /// slot that is `starting` with them.
     #[doc(hidden)]
-    pub fn refresh(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
+    pub fn refresh(
+        &self,
+        boot: &BootSpec,
+        starting: Option<&LogicalNodeId>,
+    ) -> Result<SecretEnv, Vec<Missing>> {
         let env = self.resolve_with(boot, Rerun::IfOld)?;
         for (reference, value) in boot.secret_env.values().zip(env.values()) {
             self.versions_mut().note_start(self.1, reference, value.expose());
         }
+        if let (Some(slot), Reader::Node(revision)) = (starting, self.1) {
+            self.history().note_start(slot, revision, by_reference(boot, &env));
+        }
         Ok(env)
+    }
+
+    fn history(&self) -> MutexGuard<'_, History> {
+        locked(&self.0.history)
+    }
+
+    /// In a driver: reads the secrets of nodes from the state directory `dir`, and records them there.
+    #[doc(hidden)]
+    pub fn own_history(&self, dir: &Path) {
+        *self.history() = History::own(dir);
+    }
+
+    /// In a command: reads the secrets that drivers have recorded in the state directory `dir`.
+    #[doc(hidden)]
+    pub fn read_history(&self, dir: &Path) {
+        let mut history = self.history();
+        if !history.is_owned() {
+            *history = History::read(dir);
+        }
+    }
+
+    /// Removes the recorded secrets, once the run has neither nodes nor their logs.
+    #[doc(hidden)]
+    pub fn clear_history(&self) {
+        self.history().clear();
+    }
+
+    /// Protects the recorded values of `revision` like those that this process has started a node with.
+    #[doc(hidden)]
+    pub fn recall_start(&self, group: &GroupId, revision: RevisionDigest) {
+        let values = self.history().of_revision(group, revision).cloned().unwrap_or_default();
+        for (reference, value) in values {
+            self.versions_mut().note_start(Reader::Node(revision), &reference, &value);
+        }
+    }
+
+    /// Records the present values for a running node that has no record, so that later changes show.
+    #[doc(hidden)]
+    pub fn assume_start(&self, slot: &LogicalNodeId, revision: RevisionDigest, boot: &BootSpec) {
+        let lacks_record =
+            |history: &History| history.is_owned() && history.of_node(slot, revision).is_none();
+        if boot.secret_env.is_empty() || !lacks_record(&self.history()) {
+            return;
+        }
+        if let Ok(env) = self.of(revision).resolve(boot) {
+            self.history().note_start(slot, revision, by_reference(boot, &env));
+        }
+    }
+
+    /// For each of `nodes`, the secrets that a deploy would give other values than it was started with.
+    /// A secret without a record, or one that cannot be read now, counts as equal. It runs commands.
+    #[doc(hidden)]
+    pub fn changed_since_start(
+        &self,
+        nodes: Vec<(LogicalNodeId, RevisionDigest)>,
+    ) -> BTreeMap<(LogicalNodeId, RevisionDigest), BTreeSet<SecretRef>> {
+        let rerun = Rerun::IfBefore(Instant::now());
+        let of_deploy = self.of_setup();
+        let mut present = BTreeMap::new();
+        let mut changed: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+
+        for node in nodes {
+            let started = self.history().of_node(&node.0, node.1).cloned().unwrap_or_default();
+            for (reference, old) in started {
+                let new = present
+                    .entry(reference.clone())
+                    .or_insert_with(|| of_deploy.value(&reference, rerun));
+                if new.as_ref().is_ok_and(|new| new.expose() != old) {
+                    changed.entry(node.clone()).or_default().insert(reference);
+                }
+            }
+        }
+        changed
     }
 
     /// Like [`Self::refresh`] for the secrets of a plan. Each command runs once, and must succeed.
@@ -460,6 +545,12 @@ impl Secrets {
     fn write(&self) -> RwLockWriteGuard<'_, Known> {
         self.0.known.write().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// `env` is the result of resolving `boot`.
+fn by_reference(boot: &BootSpec, env: &SecretEnv) -> Values {
+    let values = env.values().map(|secret| secret.expose().to_owned());
+    boot.secret_env.values().cloned().zip(values).collect_tree()
 }
 
 impl fmt::Debug for Secrets {

@@ -1,7 +1,7 @@
 //! Chooses between the old and the new value of a secret while a deploy has not succeeded.
 //!
 //! The driver's server has a set of values for each such deploy. Any other driver reads its secrets
-//! where they are, and remembers what its variables were at the last success.
+//! where they are, and remembers what its variables were at the last success and at each start.
 
 use std::{collections::BTreeMap, path::Path};
 

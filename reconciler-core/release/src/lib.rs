@@ -42,7 +42,10 @@ pub use self::{
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
     restore::{NoRollback, Rollback, Scope, restore},
     retry::retries,
-    rotation::{VariablesEdit, newer_secrets, restarted, with_setups_repeated, with_variables},
+    rotation::{
+        VariablesEdit, newer_secrets, restarted, with_new_setups, with_setups_repeated,
+        with_variables,
+    },
     routes::{loosened_login, with_logins_of},
     stage::{Course, Stage},
     target::{course_of_reversal, course_of_rollback},

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{BootEdit, ReleaseNote, Values, runs_at_deploy};
 use crate::{
-    desired::{ClusterShape, GroupKind, NodeSpec},
+    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
     id::GroupId,
 };
 
@@ -94,11 +94,21 @@ pub fn restarted(
     groups: &[GroupId],
     has_other_secrets: impl Fn(&NodeSpec) -> bool,
 ) -> ClusterShape {
+    with_new_setups(live, &live.restarted_rolling(groups), |group| {
+        groups.contains(&group.group) && has_other_secrets(&group.spec)
+    })
+}
+
+/// `next`, the successor of `live`, with a new setup for each group that `needs_one`.
+pub fn with_new_setups(
+    live: &ClusterShape,
+    next: &ClusterShape,
+    needs_one: impl Fn(&RunNodeGroupSpec) -> bool,
+) -> ClusterShape {
     let mark = live.requested_generation().to_string();
-    live.restarted_rolling(groups).with_code(|group| {
+    next.with_code(|group| {
         let spec = NodeSpec::clone(&group.spec);
-        let repeats = groups.contains(&group.group) && has_other_secrets(&spec);
-        if repeats { spec.with_setup_values(Some(&mark)) } else { spec }
+        if needs_one(group) { spec.with_setup_values(Some(&mark)) } else { spec }
     })
 }
 

@@ -114,6 +114,9 @@ impl EventLoop {
         let limit = if is_last { CLEANUP_TIMEOUT } else { STOP_TIMEOUT };
         let unfinished = self.cx.dispatcher.shutdown(limit).await;
         self.cx.controller.stop_driving();
+        if self.is_down() && self.cx.controller.shape().origin().kept_logs.is_empty() {
+            self.cx.secrets.clear_history();
+        }
         let deadline = Instant::now() + STOP_TIMEOUT;
         loop {
             // The dispatcher reports intents that become durable only now as never started.

@@ -11,6 +11,7 @@ use driver_mailbox::message::{Checked, DeferredApply, Message, Request, Responde
 use driver_planner::plan::{
     deploy::FollowedTags,
     prerequisites::{Checks, MissingPrerequisite},
+    secrets::RunningSecrets,
 };
 use driver_protocol::{
     Accepted, Change, DevEnd, Edit, Plan, Refusal, RefusalKind,
@@ -27,16 +28,17 @@ use tokio::sync::oneshot;
 use crate::{context::Context, preparations::Preparations, supply::plan_verifier};
 
 /// Before a plan is made, asks the backends in the background which image tags have moved, and to
-/// identify themselves. The request then comes back as [`Message::Refreshed`]. Returns it at once
-/// if there is nothing to ask.
+/// identify themselves, and compares the secrets of the nodes. The request then comes back as
+/// [`Message::Refreshed`]. Returns it at once if there is nothing to ask.
 pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Request> {
     let (controller, backends) = (&cx.controller, cx.controller.providers().backends());
     let Some(edit) = request.edit() else { return Some(request) };
     let tags = FollowedTags::of(edit, controller.shape());
     let lookups = tags.lookups();
+    let secrets = RunningSecrets::of(edit, controller.state());
     // A driver that only observes has just listed its providers.
     let identifies = controller.is_driving() && backends.can_refresh(controller.cluster());
-    if lookups.is_empty() && !identifies {
+    if lookups.is_empty() && !identifies && secrets.is_none() {
         return Some(request);
     }
     let (backends, mailbox) = (backends.clone(), cx.mailbox.clone());
@@ -49,7 +51,15 @@ pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Req
             if identifies {
                 backends.refresh().await;
             }
-            drop(mailbox.send(Message::Refreshed(request)));
+            match secrets {
+                Some(secrets) => drop(spawn_blocking(move || {
+                    if let Request::Plan(change, _) | Request::Apply { change, .. } = &mut request {
+                        secrets.note_changed(&mut change.edit);
+                    }
+                    drop(mailbox.send(Message::Refreshed(request)));
+                })),
+                None => drop(mailbox.send(Message::Refreshed(request))),
+            }
         });
     });
     None

@@ -74,7 +74,7 @@ fn uses(shape: &ClusterShape) -> impl Iterator<Item = (&GroupId, SecretRef)> {
     of_nodes.chain(logins)
 }
 
-fn name(secret: &SecretRef) -> String {
+pub(super) fn name(secret: &SecretRef) -> String {
     match secret {
         SecretRef::Env(text) => EnvReference::name_of(text).to_owned(),
         SecretRef::File(_) => secret.to_string(),

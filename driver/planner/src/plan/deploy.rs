@@ -4,8 +4,10 @@ use driver_protocol::{Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
     desired::{
-        ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin, RunNodeGroupSpec,
+        ApplyOptions, ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin,
+        RunNodeGroupSpec,
     },
+    drift::outdated_services,
     effect::FailureClass,
     id::{GroupId, LogicalNodeId, RevisionDigest},
     redact::Redacted,
@@ -51,8 +53,38 @@ impl StateRef<'_> {
                 release::with_setups_repeated(live, &shape, &file.origin().options.release.values);
             shape = release::with_migrations_repeated(self.cluster, live, &shape);
         }
+        if replaces_outdated(file.origin()) {
+            shape = self.with_outdated_replaced(shape, &file.origin().options);
+        }
         shape.check().map_err(|error| invalid(&error))?;
         Ok(shape.redeployed_after(live, file.origin().options.moved_images.keys()))
+    }
+
+    /// `target` with a new revision for each service whose nodes would keep old secrets or options.
+    fn with_outdated_replaced(&self, target: ClusterShape, request: &ApplyOptions) -> ClusterShape {
+        let live = self.shape;
+        let outdated = outdated_services(self.cluster, live, live, request);
+
+        // A setup may have built a secret into its files. New code repeats it anyway, and so does a
+        // set of secrets for a server.
+        let needs_setup = |group: &RunNodeGroupSpec| {
+            let Some(old) = outdated.iter().find(|old| *old.group == group.group) else {
+                return false;
+            };
+            request.release.values.secrets.is_none()
+                && live
+                    .group(old.group)
+                    .is_some_and(|live| live.spec.source() == group.spec.source())
+                && group.spec.setup_secrets().any(|secret| old.secrets.contains(secret))
+        };
+        let target = if outdated.is_empty() {
+            target
+        } else {
+            release::with_new_setups(live, &target, needs_setup)
+        };
+
+        let staying = outdated_services(self.cluster, live, &target, request);
+        target.redeployed_after(live, staying.iter().map(|service| service.group))
     }
 
     /// The next generation, in which an update replaces the nodes of the groups `names`.
@@ -95,6 +127,11 @@ impl StateRef<'_> {
             ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::Guardrail)
         })
     }
+}
+
+/// True for the file of `up`. A reload is no deploy, and `dev` restarts nodes for a secret itself.
+pub(super) const fn replaces_outdated(file: &Origin) -> bool {
+    !file.options.keeps_release && file.started_by_dev.is_none()
 }
 
 /// Refuses a file that lacks the overlays or env files of the last one, which would usually put

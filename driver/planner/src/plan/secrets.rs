@@ -7,18 +7,19 @@ use std::{
 };
 
 use checkpoint::model::recovered::Recovered;
-use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
+use driver_protocol::{Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_secret::{Missing, Secrets, credential, written};
 use reconciler_core::{
-    desired::{BootSpec, ClusterShape, SecretRef},
+    desired::{BootSpec, ClusterShape, GroupKind, SecretRef},
     effect::{ActionKind, CommandKind},
-    id::{GroupId, LogicalNodeId},
+    id::{GroupId, LogicalNodeId, RevisionDigest},
     observed::{ClusterState, NodeRecord},
     plan::{ChangeKind, LifecyclePlan, PlanStep},
     tree::CollectTree as _,
 };
 
-use super::unchecked::Unchecked;
+use super::{deploy::replaces_outdated, unchecked::Unchecked};
+use crate::state::StateRef;
 
 const HINT: &str = "make the referenced file, variable or command available to the driver, then plan \
     again; `up` passes on the variables of its environment";
@@ -29,6 +30,7 @@ pub fn expect(recovered: &Recovered, secrets: &Secrets) {
     if let Some(row) = &recovered.shape {
         secrets.set_public_names(&row.shape);
         secrets.follow(&row.shape);
+        recall_starts(recovered, &row.shape, secrets);
         secrets.hide(written::in_shape(&row.shape));
     }
     let shape = recovered.shape.iter().flat_map(|row| row.shape.groups());
@@ -46,6 +48,59 @@ pub fn expect(recovered: &Recovered, secrets: &Secrets) {
         if credential::any_in(boot) {
             secrets.were_given(group, boot);
         }
+    }
+
+    let attempts = recovered.records.iter().flat_map(NodeRecord::attempts);
+    for node in attempts.filter(|node| node.stage.has_workload()) {
+        secrets.assume_start(&node.slot, node.revision, &node.spec.all_secrets());
+    }
+}
+
+/// Lets the old nodes of services keep their secrets through a failed deploy, as under the last driver.
+fn recall_starts(recovered: &Recovered, live: &ClusterShape, secrets: &Secrets) {
+    let attempts = recovered.records.iter().flat_map(NodeRecord::attempts);
+    let running = attempts.map(|node| (&node.slot.group, node.revision));
+    let updates = recovered.rollouts.iter();
+    let prior =
+        updates.filter_map(|(group, update)| Some((group, update.prior.as_ref()?.revision)));
+    let declared = live.groups().map(|group| (&group.group, group.revision));
+
+    let revisions: BTreeSet<_> = running.chain(prior).chain(declared).collect_tree();
+    for (group, revision) in revisions {
+        if live.group(group).is_some_and(|group| group.policy.kind == GroupKind::Service) {
+            secrets.recall_start(group, revision);
+        }
+    }
+}
+
+/// The nodes of services whose secrets a deploy compares with their present values.
+pub struct RunningSecrets {
+    secrets: Secrets,
+    nodes: Vec<(LogicalNodeId, RevisionDigest)>,
+}
+
+impl RunningSecrets {
+    /// `None` unless `edit` is a deploy, and a service has nodes with secrets.
+    pub fn of(edit: &Edit, state: StateRef<'_>) -> Option<Self> {
+        if !matches!(edit, Edit::File { shape, .. } if replaces_outdated(shape.origin())) {
+            return None;
+        }
+
+        let records = state.cluster.groups().flat_map(|(_, group)| group.records());
+        let nodes = records.filter(|node| {
+            node.policy.kind == GroupKind::Service && !node.spec.all_secrets().secret_env.is_empty()
+        });
+        let nodes: Vec<_> = nodes.map(|node| (node.slot.clone(), node.revision)).collect();
+        (!nodes.is_empty()).then(|| Self { secrets: state.providers.secrets().clone(), nodes })
+    }
+
+    /// Notes in `edit` which secrets have changed. Reads files and runs commands, so do not call it
+    /// on the event loop.
+    pub fn note_changed(self, edit: &mut Edit) {
+        let Edit::File { shape, .. } = edit else { return };
+        let mut origin = shape.origin().clone();
+        origin.options.changed_secrets = self.secrets.changed_since_start(self.nodes);
+        **shape = shape.with_origin(origin);
     }
 }
 

@@ -117,6 +117,7 @@ impl Server<'_> {
         for name in keys.keys() {
             journal::remove(&state.dir().join(name))?;
         }
+        journal::remove(&state.dir().join(executor_secret::HISTORY_FILE))?;
         super::variables::remove(&self.home)?;
         SecretValues::remove_from(&self.home.project()).map_err(cannot("remove the secrets"))
     }

@@ -7,17 +7,12 @@ use std::{collections::BTreeSet, fs::File, io::Read};
 
 use driver_config::delivered::{SALT, SecretValues, set_path};
 use executor_secret::written::named;
-use reconciler_core::{
-    desired::{ClusterShape, GroupKind, SecretRef},
-    release::Values,
-    tree::CollectTree as _,
-};
+use reconciler_core::{desired::SecretRef, release::Values, tree::CollectTree as _};
 
 use super::{home::Home, variables};
 use crate::{
     code,
     error::{Outcome, cannot},
-    front_end::ServerFrontEnd,
     journal::{self, live_shape, read_json, write_json},
     remote_command::{NewSets, RemoteCommand},
 };
@@ -53,12 +48,8 @@ pub(super) fn settle(home: &Home) -> Outcome {
 }
 
 /// Gives the release of `remote_command` its variables, and a set of secrets if any differ. Adds the notes about those.
-pub(super) fn stage(
-    front_end: &dyn ServerFrontEnd,
-    home: &Home,
-    remote_command: &mut RemoteCommand,
-) -> Outcome {
-    remote_command.notes.extend(notes(front_end, home, remote_command, &current(home)?));
+pub(super) fn stage(home: &Home, remote_command: &mut RemoteCommand) -> Outcome {
+    remote_command.notes.extend(notes(remote_command, &current(home)?));
     let Some(release) = &mut remote_command.release else { return Ok(()) };
     remote_command.notes.extend(variables::warn_of_unfinished(home)?);
     let mut origin = release.origin().clone();
@@ -140,12 +131,7 @@ pub(super) fn give_to_all(home: &Home, remote_command: &RemoteCommand) -> Outcom
 }
 
 /// The lines to show with the plan. `kept` are the values that the server has.
-fn notes(
-    front_end: &dyn ServerFrontEnd,
-    home: &Home,
-    remote_command: &RemoteCommand,
-    kept: &SecretValues,
-) -> Vec<String> {
+fn notes(remote_command: &RemoteCommand, kept: &SecretValues) -> Vec<String> {
     let sent = &remote_command.secrets;
     let mut notes = Vec::new();
     let count = names(sent.references().filter(|secret| sent.has(secret))).len();
@@ -177,35 +163,10 @@ fn notes(
             notes.push(format!("{heading}: {}", names(secrets.iter().copied()).join(", ")));
         }
     }
-
-    let groups = unchanged_services_using(home, remote_command, &changed).join(" ");
-    if !groups.is_empty() {
-        let command = front_end.command(&format!("restart --rolling {groups}"));
-        notes.push(format!("note: to give them to the nodes that keep running, run: {command}"));
-    }
     notes
 }
 
 /// Each secret once, although the file and the nodes have different references to one variable.
 pub(super) fn names<'a>(secrets: impl Iterator<Item = &'a SecretRef>) -> Vec<String> {
     Vec::from_iter(secrets.map(named).collect_tree::<BTreeSet<_>>())
-}
-
-/// The services whose nodes keep running with the old values of `secrets`.
-fn unchanged_services_using(
-    home: &Home,
-    remote_command: &RemoteCommand,
-    secrets: &[&SecretRef],
-) -> Vec<String> {
-    let Some(shape) = live_shape(home.state().dir()) else { return Vec::new() };
-    let groups = remote_command.release.iter().flat_map(ClusterShape::groups).filter(|group| {
-        group.policy.kind == GroupKind::Service
-            && shape.group(&group.group).is_some_and(|live| {
-                live.spec.written_digest() == group.spec.written_digest()
-                    && live.spec.source() == group.spec.source()
-            })
-            && !group.spec.setup_secrets().any(|secret| secrets.contains(&secret))
-            && group.spec.all_secrets().secret_env.values().any(|secret| secrets.contains(&secret))
-    });
-    groups.map(|group| group.group.to_string()).collect()
 }

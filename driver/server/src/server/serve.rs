@@ -373,7 +373,7 @@ impl Server<'_> {
     fn prepare(&mut self, mut command: Box<RemoteCommand>) -> Outcome {
         if command.release.is_some() {
             project::check_env_files(&self.home, &command)?;
-            secrets::stage(self.front_end, &self.home, &mut command)?;
+            secrets::stage(&self.home, &mut command)?;
         }
         write_json(&self.dir.join(COMMAND_FILE), &command)?;
         self.command = Some(command);

@@ -1,7 +1,7 @@
 //! The options of a provider that shape a node, although they are not part of its revision.
 //!
 //! An attempt records a digest of each option when its lease is requested or its workload is
-//! started. The digests only show drift. No decision reads them.
+//! started. A deploy replaces the nodes of a service whose digests differ.
 
 use crate::{
     desired::compact_serde::is_default,

@@ -8,6 +8,7 @@ mod classify;
 mod detail;
 mod kind;
 mod options;
+mod outdated;
 mod policy;
 mod slot;
 mod spec;
@@ -16,3 +17,5 @@ pub use classify::{classify, refusals};
 pub use kind::{Drift, DriftKind, DriftSubject, Repair, Severity};
 #[doc(hidden)]
 pub use options::{OutdatedOptions, outdated_options};
+#[doc(hidden)]
+pub use outdated::{OutdatedService, outdated_services};

@@ -2,7 +2,11 @@
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
-use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
+use crate::{
+    desired::{ClusterShape, RunNodeGroupSpec},
+    id::GroupId,
+    observed::{ClusterState, NodeRecord},
+};
 
 /// The nodes of one group that keep outdated options until they are replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,12 +33,7 @@ pub fn outdated_options<'a>(
         let Some(wanted) = desired.group(group) else { continue };
         let mut outdated = OutdatedOptions { group, names: BTreeSet::new(), nodes: 0 };
 
-        for record in state.records() {
-            let stays = record.slot.index < wanted.count && record.revision == wanted.revision;
-            if !stays || !record.is_live() || record.is_completed() {
-                continue;
-            }
-
+        for record in state.records().filter(|record| staying(record, wanted)) {
             let mut names = observed.outdated_options(record).peekable();
             if names.peek().is_some() {
                 outdated.nodes = outdated.nodes.saturating_add(1);
@@ -47,4 +46,10 @@ pub fn outdated_options<'a>(
         }
     }
     found
+}
+
+/// True if the node has not completed, and `wanted` neither replaces nor removes it.
+pub(super) fn staying(node: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
+    let is_wanted = node.slot.index < wanted.count && node.revision == wanted.revision;
+    is_wanted && node.is_live() && !node.is_completed()
 }

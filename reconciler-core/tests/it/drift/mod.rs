@@ -4,4 +4,5 @@ mod isolated;
 mod kinds;
 mod mounts;
 mod options;
+mod outdated;
 mod policy;

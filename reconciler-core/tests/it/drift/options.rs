@@ -3,8 +3,8 @@
 #![cfg(test)]
 
 use reconciler_core::{
-    desired::{ClusterShape, Policy},
-    drift::outdated_options,
+    desired::{ApplyOptions, ClusterShape, Policy},
+    drift::{outdated_options, outdated_services},
     effect::CommandKind,
     fold::Verdict,
     observed::{ClusterState, NodeOptions, NodeOptionsTable, NodeRecord, NodeStage, StageName},
@@ -71,6 +71,15 @@ fn a_later_driver_names_the_options_that_differ() {
     assert_eq!(outdated(&running(), table("127.0.0.1", true)), ["publish"]);
     assert_eq!(outdated(&running(), table("127.0.0.1", false)), ["inherit_env", "publish"]);
     assert!(outdated(&running(), table("0.0.0.0", true)).is_empty());
+}
+
+#[test]
+fn a_deploy_replaces_the_service_only_if_an_option_differs() {
+    for (publish, expected) in [("127.0.0.1", 1), ("0.0.0.0", 0)] {
+        let seen = restored(&running(), table(publish, true));
+        let found = outdated_services(&seen, &web(), &web(), &ApplyOptions::default());
+        assert_eq!(found.len(), expected, "{publish}");
+    }
 }
 
 #[test]

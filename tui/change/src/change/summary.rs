@@ -231,7 +231,7 @@ fn next_step(
         let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
         return vec![
             "fix the code and repeat the restart, or run `up` to stay on the old nodes".to_owned(),
-            "if a secret has changed, the old nodes keep its earlier value; correct it, and run `up` first".to_owned(),
+            "if a secret has changed, the old nodes keep its earlier value; correct it, and run `up`".to_owned(),
             format!("next: {again}"),
         ];
     }

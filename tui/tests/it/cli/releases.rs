@@ -281,29 +281,20 @@ fn a_repeated_up_names_the_release_that_waits_for_stopped_nodes() {
 }
 
 #[test]
-fn up_names_the_groups_that_started_before_their_secrets_changed() {
+fn a_changed_secret_repeats_the_setup_that_gets_it() {
     let world = World::new("");
-    let group = |name: &str, key: &str| {
-        format!("[group.{name}]\nboot = {{ command = 'sleep 600', settle = '50ms', {key} }}\n")
-    };
-    let groups = group("web", "env_file = 'vars'") + &group("other", "env.A = 'b'");
-    world.write_raw(&format!("run = 'it'\nuuid = '{}'\n{groups}", world.uuid()));
-    put(&world, "vars", "SECRET_KEY=first-7f3a");
-    let note = "vars changed after nodes had read their secrets";
-    assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
-    put(&world, "vars", "SECRET_KEY=second-9b2e");
-    let said = world.expect(0, &["up", "--yes"]).err;
-    assert!(said.contains(note) && said.contains("restart --rolling web --"), "{said}");
-    world.expect(0, &["restart", "web", "--yes"]);
-    assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
+    let built = world.dir().join("built");
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[group.web.boot]\nsource = 'app'\ncommand = 'sleep 600'\n\
+         env_file = 'vars'\nsetup_env = '*'\nsetup = ['sh', '-c', 'printenv SECRET_KEY >> {}']\n",
+        world.uuid(),
+        built.display()
+    ));
+    put(&world, "app/version", "1");
 
-    // The rollback starts a node after the file was written, but with the old value.
-    let good = read(&world, "cluster.toml");
-    put(&world, "vars", "SECRET_KEY=third-51c8");
-    world.write_raw(&good.replacen("sleep 600", "false", 1));
-    world.expect(72, &["up", "--yes"]);
-    world.write_raw(&good);
-    assert!(world.expect(0, &["up", "--yes"]).err.contains(note));
-    world.expect(0, &["restart", "--rolling", "web", "--yes"]);
-    assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
+    for value in ["first-7f3a", "second-9b2e", "second-9b2e"] {
+        put(&world, "vars", &format!("SECRET_KEY={value}"));
+        world.expect(0, &["up", "--yes"]);
+    }
+    assert_eq!(read(&world, "built"), "first-7f3a\nsecond-9b2e\n");
 }

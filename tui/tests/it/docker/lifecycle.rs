@@ -94,7 +94,7 @@ fn logs_shows_container_output() {
 }
 
 #[test]
-fn secret_is_in_no_file_at_any_log_level() {
+fn secret_is_only_in_its_private_file_at_any_log_level() {
     let canary = "canary-9b1f6d";
     let file = provider("networks = [\"none\"]")
         + &group("web", 1, r#"["sh", "-c", "echo key $API_KEY; exit 1"]"#, "")
@@ -116,7 +116,8 @@ fn secret_is_in_no_file_at_any_log_level() {
     crate::support::world::ended(&mut driver);
     let events = fleet.world.expect(0, &["events", "FILE"]).out;
     assert!(events.contains("last output: key"), "{events}");
-    assert_eq!(files_containing(fleet.world.state(), canary), [""; 0]);
+    let private = fleet.world.state().join("node-secrets.json").display().to_string();
+    assert_eq!(files_containing(fleet.world.state(), canary), [private]);
     fleet.world.stop_drivers();
 }
 

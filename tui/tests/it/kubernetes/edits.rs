@@ -93,7 +93,7 @@ fn edits_that_change_no_revision_reach_the_cluster_without_a_driver() {
 }
 
 #[test]
-fn a_refused_budget_and_added_pull_secrets_are_reported() {
+fn a_refused_budget_is_reported_and_added_pull_secrets_replace_the_pod() {
     in_cluster(|cluster| {
         let mut world = world(&site("blue", ""));
         world.expect(0, &["up", "--yes"]);
@@ -108,7 +108,7 @@ fn a_refused_budget_and_added_pull_secrets_are_reported() {
         let done = world.expect(0, &["up", "--yes"]);
         assert!(done.err.contains("warning: k8s: some objects"), "{done:?}");
         assert!(done.err.contains("exceeded quota"), "{done:?}");
-        assert!(done.err.contains("found different pull_secrets"), "{done:?}");
+        assert!(done.err.contains("option: pull_secrets (forces replacement)"), "{done:?}");
 
         world.drive();
         until_shown(&world, &["status"], "exceeded quota");

@@ -59,6 +59,7 @@ pub(crate) fn config_changes(
             changes.extend(compare(name, false, &old, &new, private));
         }
     }
+    changes.extend(deploy::outdated_changes(cluster, base, target));
     changes.extend(guardrails(base.guardrails(), target.guardrails()));
     changes.extend(run_settings(base, target, private));
     changes.extend(deploy::input_changes(base, target));

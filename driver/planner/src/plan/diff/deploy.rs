@@ -6,13 +6,16 @@ use driver_protocol::plan::config_change::{ConfigChange, ROLLING_RESTART};
 use executor_secret::written;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Origin, RunNodeGroupSpec},
+    drift::outdated_services,
     id::GroupId,
+    observed::ClusterState,
 };
 
 use super::{
     keys::{Entry, Keys, SNAPSHOT},
     value::{Value, format_pair},
 };
+use crate::plan::coverage;
 
 /// The length of an abbreviated image id, as `docker images` shows it.
 const SHORT_ID: usize = 12;
@@ -61,6 +64,31 @@ pub(super) fn describe_redeploy(
         let text = if is_on_cluster { "new Pods" } else { "same configuration, new nodes" };
         set(keys, ROLLING_RESTART, text);
     }
+}
+
+/// Names the secrets and the provider's options that the new nodes of replaced services get.
+pub(super) fn outdated_changes(
+    cluster: &ClusterState,
+    base: &ClusterShape,
+    target: &ClusterShape,
+) -> Vec<ConfigChange> {
+    let mut changes = Vec::new();
+    for service in outdated_services(cluster, base, base, &target.origin().options) {
+        let group = service.group;
+        let Some((old, new)) = base.group(group).zip(target.group(group)) else { continue };
+        if old.revision == new.revision || new.count == 0 {
+            continue;
+        }
+
+        let secrets = service.secrets.iter().map(coverage::name).collect::<Vec<_>>().join(", ");
+        let options = Vec::from_iter(service.options).join(", ");
+        for (key, names) in [("new value of secret", secrets), ("new value of option", options)] {
+            if !names.is_empty() {
+                changes.push(ConfigChange::new(Some(group), key, [String::new(), names], true));
+            }
+        }
+    }
+    changes
 }
 
 /// Drops the update budget if the file does not set it. It then differs only by the surge that a

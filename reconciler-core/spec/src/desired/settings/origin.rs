@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::releases::{ReleaseNote, Releases};
 use crate::{
     desired::{
-        ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
+        ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, SecretRef,
+        compact_serde,
     },
     hazard::Finding,
     id::{Generation, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
@@ -166,6 +167,10 @@ pub struct ApplyOptions {
     /// The old and the new image id of each group whose tag has moved. The driver fills this in.
     #[serde(skip)]
     pub moved_images: BTreeMap<GroupId, (String, String)>,
+    /// By slot and revision, the secrets that a node has with another value. The driver fills this in.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub changed_secrets: BTreeMap<(LogicalNodeId, RevisionDigest), BTreeSet<SecretRef>>,
     /// True if no person asked for a deploy, so that the groups keep the code that they have.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
@@ -229,6 +234,7 @@ impl Origin {
             merge: false,
             reset_inputs: false,
             moved_images: BTreeMap::new(),
+            changed_secrets: BTreeMap::new(),
             keeps_release: false,
             adopts: false,
             resumes: false,

@@ -7,7 +7,6 @@ pub(crate) mod migrate;
 pub(crate) mod node;
 mod old_code;
 pub(crate) mod scale;
-pub(crate) mod secrets;
 pub(crate) mod start_stop;
 pub(crate) mod up;
 pub(crate) mod update;

@@ -101,9 +101,6 @@ async fn apply(
     if !how.dry_run {
         super::old_code::note_for_up(context, applied == Exit::Done && !flags.detach);
     }
-    if applied == Exit::Done && !how.dry_run && !flags.detach {
-        Box::pin(super::secrets::note_old_secrets(context)).await;
-    }
     if !(background || logs) || how.dry_run || !matches!(applied, Exit::Done | Exit::Partial) {
         return Ok(applied);
     }

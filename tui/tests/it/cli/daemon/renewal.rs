@@ -96,9 +96,12 @@ fn secret_is_renewed_and_kept_when_a_command_lacks_it() {
     world.drive();
     set(&mut world, &["MY_KEY=first-value"]);
     world.expect(0, &["up", "--yes"]);
-    let pids = world.pids();
     set(&mut world, &["MY_KEY=second-value"]);
     assert!(!world.expect(0, &["up", "--yes"]).err.contains("second-value"));
+    assert_eq!(fs::read_to_string(&seen).unwrap(), "second-value\n");
+
+    let pids = world.pids();
+    fs::remove_file(&seen).unwrap();
     set(&mut world, &[]);
     world.expect(0, &["up", "--yes"]);
     assert_eq!(world.pids(), pids);

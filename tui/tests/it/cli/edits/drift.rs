@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::support::world::{World, group, until, until_true};
 
-const ADVICE: &str = "levelhead restart --rolling web";
+const ADVICE: &str = "levelhead up";
 
 fn file(options: &str) -> String {
     format!("[provider.process]\n{options}\n{}", group("web", 2, r#"["sleep", "86392"]"#))
@@ -25,11 +25,11 @@ fn changed_options_are_reported_until_they_are_reverted_or_applied() {
     let pids = world.pids();
 
     world.write(&file("inherit_env = false"));
-    let up = world.expect(0, &["up", "--yes"]).err;
-    assert!(up.contains("No changes") && !up.contains("up to date") && up.contains(ADVICE), "{up}");
-    assert!(world.expect(0, &["status"]).out.contains(ADVICE));
+    let plan = world.run(&["plan"]).out;
+    assert!(plan.contains("+ new value of option: inherit_env (forces replacement)"), "{plan}");
+    assert!(world.expect(0, &["status"]).out.contains("started with other options"));
 
-    // The driver of that `up` is gone, so this one has only the journal.
+    // Only a deploy replaces the nodes, and the start of a driver is none.
     world.drive();
     let [drift] = &reported(&world)[..] else { panic!("{}", world.status()) };
     assert_eq!([&drift["subject"], &drift["found"]], ["web", "different inherit_env"]);
@@ -38,7 +38,7 @@ fn changed_options_are_reported_until_they_are_reverted_or_applied() {
     world.end_driver(Signal::TERM);
 
     world.write(&file("inherit_env = true"));
-    assert!(!world.expect(0, &["up", "--yes"]).err.contains(ADVICE));
+    world.expect(0, &["up", "--yes"]);
     assert!(reported(&world).is_empty());
     assert_eq!(world.pids(), pids);
 
@@ -46,7 +46,7 @@ fn changed_options_are_reported_until_they_are_reverted_or_applied() {
     world.write(&file(""));
     world.expect(0, &["restart", "web-0", "--yes"]);
     assert!(reported(&world)[0]["reason"].as_str().unwrap().starts_with("1 node was"));
-    world.expect(0, &["restart", "--rolling", "web", "--yes"]);
+    world.expect(0, &["up", "--yes"]);
     assert!(reported(&world).is_empty());
 }
 

@@ -1,5 +1,5 @@
 //! Secrets are checked before any effect, reach the node, and never appear in anything that
-//! Levelhead writes.
+//! Levelhead writes, apart from their own private file.
 
 use std::{
     fs,
@@ -112,7 +112,8 @@ impl Case {
         all
     }
 
-    /// Every file that Levelhead wrote, excluding those that nodes write themselves.
+    /// Every file that Levelhead wrote, excluding those that nodes write themselves, and the private
+    /// one with the secrets of nodes.
     fn written(&self) -> Vec<(PathBuf, Vec<u8>)> {
         let (mut found, mut dirs) = (Vec::new(), vec![self.world.state().to_owned()]);
         while let Some(dir) = dirs.pop() {
@@ -125,6 +126,8 @@ impl Case {
                     || ["stdout.log", "stderr.log", "verify.log"].contains(&name.as_str());
                 if kind.is_dir() {
                     dirs.push(path);
+                } else if name == "node-secrets.json" {
+                    assert_eq!(entry.metadata().unwrap().permissions().mode() & 0o777, 0o600);
                 } else if kind.is_file() && !of_a_node {
                     found.push((path.clone(), fs::read(path).unwrap()));
                 }

@@ -7,4 +7,5 @@ mod env_files;
 pub(crate) mod file_modes;
 pub(crate) mod logs;
 mod read_only;
+mod rotation;
 mod written;

@@ -96,9 +96,13 @@ fn secrets_and_named_files_reach_the_server_only_with_a_confirmed_plan() {
     assert_eq!(rig.host_of(ada.nodes()["job-0"][0]), Some(1));
     let holders = rig.on_host(1, &format!("grep -rl second-9b2e {}", rig.home(1).display()));
     let holders: Vec<_> = holders.lines().filter(|it| !it.ends_with("/seen")).collect();
-    assert_eq!(holders.len(), 2, "the release's set and the current values: {holders:?}");
+    assert_eq!(
+        holders.len(),
+        3,
+        "the release's set, the current values and those of nodes: {holders:?}"
+    );
     for holder in holders {
-        assert_has(holder, &["/.levelhead-secret"]);
+        assert!(holder.contains("/.levelhead-secret") || holder.ends_with("/node-secrets.json"));
         assert_eq!(fs::metadata(holder).unwrap().permissions().mode() & 0o777, 0o600);
     }
 
@@ -106,7 +110,6 @@ fn secrets_and_named_files_reach_the_server_only_with_a_confirmed_plan() {
     ada.write("tell.sh", "false");
     let plan = ada.expect(0, "levelhead plan").out;
     assert_has(&plan, &["get other values: file:key", "keeps its values: env:WORD"]);
-    assert_has(&plan, &["levelhead restart --rolling job"]);
     ada.expect(0, "levelhead restart job --yes");
     assert_eq!([read("seen"), read("tell.sh")], ["first-7f3a second-9b2e third-5c1d\n", "true"]);
     ada.expect(0, "levelhead up --yes && levelhead restart job --yes");
