@@ -1,7 +1,7 @@
 //! Keeps the secrets that nodes were given, in a private file beside the journal.
 //!
 //! A source has only the present value of a secret. The file tells a later process which nodes have
-//! another one, and which value an old node gets again after a failed deploy.
+//! another one, which value an old node gets again after a failed deploy, and which values old logs may have.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,6 +22,9 @@ pub const FILE: &str = "node-secrets.json";
 /// The most sets of values that are kept for one group. The oldest is dropped first.
 const STARTS_MAX: usize = 64;
 
+/// The most values that are redacted. This is enough for years of daily rotation.
+pub(super) const VALUES_MAX: usize = 4_096;
+
 pub(super) type Values = BTreeMap<SecretRef, String>;
 
 /// It holds secrets, so it has no `Debug`.
@@ -30,6 +33,8 @@ pub(super) type Values = BTreeMap<SecretRef, String>;
 pub(super) struct History {
     /// By group, oldest first.
     starts: BTreeMap<GroupId, Vec<Start>>,
+    /// Every value that a node or a setup may have printed, oldest first.
+    given: Vec<String>,
     /// Set in the driver, which alone writes the file.
     #[serde(skip)]
     file: Option<PathBuf>,
@@ -115,6 +120,23 @@ impl History {
             starts.push(Start { revision, slots: [slot.index].into(), values });
         }
         starts.drain(..starts.len().saturating_sub(STARTS_MAX));
+        self.write();
+    }
+
+    pub(super) fn given(&self) -> &[String] {
+        &self.given
+    }
+
+    /// Call it before a node or a setup gets `values`.
+    pub(super) fn note_given(&mut self, values: &[&str]) {
+        let is_known = |value: &&str| self.given.iter().any(|known| known == value);
+        if !self.is_owned() || values.iter().all(is_known) {
+            return;
+        }
+
+        self.given.retain(|known| !values.contains(&known.as_str()));
+        self.given.extend(values.iter().map(|value| (*value).to_owned()));
+        self.given.drain(..self.given.len().saturating_sub(VALUES_MAX));
         self.write();
     }
 

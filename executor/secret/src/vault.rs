@@ -21,17 +21,12 @@ use serde::{Deserialize, Serialize};
 use super::{
     commands::{Commands, Rerun},
     credential,
-    history::{History, Values},
+    history::{History, VALUES_MAX, Values},
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
     source::{self, Secret},
     versions::{Reader, Versions},
     written,
 };
-
-/// Maximum values remembered for redaction. Beyond it, the least recently read is forgotten.
-///
-/// This is enough for years of daily secret rotation.
-const VALUES_MAX: usize = 4_096;
 
 /// The secret environment variables of a workload, by name.
 pub type SecretEnv = BTreeMap<String, Secret>;
@@ -221,16 +216,29 @@ impl Secrets {
     /// In a driver: reads the secrets of nodes from the state directory `dir`, and records them there.
     #[doc(hidden)]
     pub fn own_history(&self, dir: &Path) {
-        *self.history() = History::own(dir);
+        self.use_history(History::own(dir));
     }
 
     /// In a command: reads the secrets that drivers have recorded in the state directory `dir`.
     #[doc(hidden)]
     pub fn read_history(&self, dir: &Path) {
-        let mut history = self.history();
-        if !history.is_owned() {
-            *history = History::read(dir);
+        if !self.history().is_owned() {
+            self.use_history(History::read(dir));
         }
+    }
+
+    /// Redacts the earlier values too, because logs outlast a rotation.
+    fn use_history(&self, history: History) {
+        let mut known = self.write();
+        let earlier = history.given().iter().cloned().map(Secret::new);
+        let earlier: Vec<_> = earlier.filter(|value| !known.values.contains(value)).collect();
+        if !earlier.is_empty() {
+            known.values.splice(0..0, earlier);
+            known.index();
+        }
+        drop(known);
+
+        *self.history() = history;
     }
 
     /// Removes the recorded secrets, once the run has neither nodes nor their logs.
@@ -295,8 +303,10 @@ impl Secrets {
     }
 
     fn resolve_with(&self, boot: &BootSpec, rerun: Rerun) -> Result<SecretEnv, Vec<Missing>> {
+        let mut given = Vec::new();
         for literal in credential::literals(boot) {
             self.remember(&Secret::new(literal.to_owned()));
+            given.push(literal);
         }
         let mut env = SecretEnv::new();
         let mut missing = Vec::new();
@@ -314,6 +324,9 @@ impl Secrets {
                 }),
             }
         }
+
+        given.extend(env.values().map(Secret::expose));
+        self.history().note_given(&given);
         if missing.is_empty() { Ok(env) } else { Err(missing) }
     }
 
@@ -368,7 +381,13 @@ impl Secrets {
             let whole = is_file.then(|| self.whole(reference)).flatten();
             Shipped { reference: reference.clone(), value, whole, reader: self.1 }
         };
-        spec.boot.secret_env.values().chain(files.values()).map(ship).collect()
+        let shipped: Vec<_> =
+            spec.boot.secret_env.values().chain(files.values()).map(ship).collect();
+
+        let given: Vec<_> =
+            shipped.iter().filter_map(|secret| secret.value.as_deref().ok()).collect();
+        self.history().note_given(&given);
+        shipped
     }
 
     /// Takes the secrets that the driver has sent. Their values are redacted from now on.
@@ -574,6 +593,24 @@ pub struct Shipped {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_later_process_redacts_a_value_that_its_source_no_longer_has() {
+        let dir = tempfile::tempdir().unwrap();
+        let secret_env = [("KEY".to_owned(), "file:key".parse().unwrap())].into();
+        let boot = BootSpec { secret_env, ..BootSpec::default() };
+        for value in ["first-7f3a", "second-9b2e"] {
+            executor_util::atomic_file::write_private(&dir.path().join("key"), value.as_bytes())
+                .unwrap();
+            let driver = Secrets::new(dir.path().to_owned());
+            driver.own_history(dir.path());
+            assert!(driver.resolve(&boot).is_ok());
+        }
+
+        let command = Secrets::default();
+        command.read_history(dir.path());
+        assert_eq!(command.cleaned("first-7f3a, second-9b2e"), "[redacted], [redacted]");
+    }
 
     #[test]
     fn a_value_that_is_part_of_a_name_is_not_redacted() {

@@ -114,7 +114,7 @@ impl EventLoop {
         let limit = if is_last { CLEANUP_TIMEOUT } else { STOP_TIMEOUT };
         let unfinished = self.cx.dispatcher.shutdown(limit).await;
         self.cx.controller.stop_driving();
-        if self.is_down() && self.cx.controller.shape().origin().kept_logs.is_empty() {
+        if self.is_down() && !self.leaves_logs() {
             self.cx.secrets.clear_history();
         }
         let deadline = Instant::now() + STOP_TIMEOUT;
@@ -170,6 +170,13 @@ impl EventLoop {
         let controller = &self.cx.controller;
         let mut records = controller.cluster().groups().flat_map(|(_, group)| group.records());
         controller.shape().origin().down && !records.any(|record| record.may_own())
+    }
+
+    /// True if logs outlast `down`: those that `dev` keeps, and the access logs of gateways.
+    fn leaves_logs(&self) -> bool {
+        let shape = self.cx.controller.shape();
+        !shape.origin().kept_logs.is_empty()
+            || shape.services().any(|(_, service)| service.http.is_some())
     }
 
     /// Refuses every request that still waits, with the journal's error if there is one. Then ends every

@@ -71,6 +71,8 @@ pub(super) fn remove(home: &Home) -> Outcome {
     secrets.keep_in(&project).map_err(&failed)?;
     SecretValues::remove_sets(&project, |_| false).map_err(failed)?;
     variables::remove(home)?;
+    let given = state.dir().join(executor_secret::HISTORY_FILE);
+    if_found(fs::remove_file(given)).map_err(cannot("remove the secrets of the nodes"))?;
     if_found(fs::remove_dir_all(project.join(INPUTS))).map_err(cannot("remove the inputs"))?;
     if_found(fs::remove_dir_all(Store::of(state.dir()).dir()))
         .map_err(cannot("remove the code"))?;

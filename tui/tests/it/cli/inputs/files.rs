@@ -46,7 +46,10 @@ fn nodes_get_values_and_credentials_that_are_never_stored_or_shown() {
         let done = site.expect(0, &format!("levelhead {verb}"));
         assert!(!format!("{up:?}{done:?}").contains("hunter"), "{verb}: {done:?}");
     }
-    site.expect(1, "grep -r --exclude='stdout.log*' hunter- levelhead driver.log");
+    site.expect(
+        1,
+        "grep -r --exclude='stdout.log*' --exclude=node-secrets.json hunter- levelhead driver.log",
+    );
 }
 
 #[test]

@@ -68,8 +68,10 @@ fn options_work(more: &str) {
     let mut world = all_become_ready(&groups, more);
     world.stop_drivers();
     for file in fs::read_dir(world.state()).unwrap() {
-        let bytes = fs::read(file.unwrap().path()).unwrap_or_default();
-        assert!(!String::from_utf8_lossy(&bytes).contains(TOKEN));
+        let path = file.unwrap().path();
+        let bytes = fs::read(&path).unwrap_or_default();
+        let has_token = String::from_utf8_lossy(&bytes).contains(TOKEN);
+        assert!(!has_token || path.ends_with("node-secrets.json"), "{}", path.display());
     }
 }
 

@@ -1,4 +1,4 @@
-//! `up` gives a changed secret to the services that use it.
+//! `up` gives a changed secret to the services that use it, and the old one stays redacted.
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
@@ -70,6 +70,21 @@ fn a_bad_secret_fails_the_deploy_and_the_old_one_returns_without_a_driver() {
     set(&world, "second-9b2e");
     world.expect(0, &["up", "--yes"]);
     until_node_has(&world, "second-9b2e");
+}
+
+#[test]
+fn an_old_secret_is_redacted_until_its_logs_are_gone() {
+    let mut world = world("env:KEY");
+    until_node_has(&world, "first-7f3a");
+    set(&world, "second-9b2e");
+
+    assert_eq!(world.expect(0, &["logs", "web-0"]).out, "has [redacted]\n");
+    world.drive();
+    assert_eq!(world.expect(0, &["logs", "web-0"]).out, "has [redacted]\n");
+    world.stop_drivers();
+
+    world.expect(0, &["down", "--yes"]);
+    assert!(!world.state().join("node-secrets.json").exists());
 }
 
 #[test]
