@@ -45,8 +45,6 @@ pub struct DriverHost {
     pub wiring: crate::run_variables::Wiring,
     /// The variables of a run on a server, with which the env files were read.
     pub owner: Option<std::sync::Arc<executor_secret::variables::OwnedVariables>>,
-    /// By path, the secrets that this run takes from an env file of another run.
-    pub borrowed_secrets: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl DriverHost {

@@ -106,8 +106,8 @@ pub struct Resolved {
     /// The problems that leave the file valid, but refuse a deploy that they would harm.
     #[doc(hidden)]
     pub hazards: Vec<ProblemView>,
-    /// The mounts that expose a server's keys. The file must not be deployed, but stays valid so
-    /// that its run can be inspected, backed up and taken down.
+    /// The mounts that expose a server's keys, and unsafe modes. The file must not be deployed, but
+    /// stays valid so that its run can be inspected, backed up and taken down.
     #[doc(hidden)]
     pub exposures: Option<Box<Problems>>,
     /// The `shape.build` of each group that has one.
@@ -198,7 +198,8 @@ pub(super) fn validate<'d>(
             if out.is_empty() && document.syntax.is_empty() =>
         {
             let root = Section::root(&tree, &mut Report::default());
-            let refused = host_mounts::check(&root, &loaded, &host, registry, &mut out);
+            let mut refused = host_mounts::check(&root, &loaded, &host, registry, &mut out);
+            driver_sections::run::settings::check_unsafe_modes(&root, &mut refused);
             let exposures = (!refused.is_empty())
                 .then(|| Box::new(Problems::new(files.clone(), refused, Vec::new())));
 
@@ -228,7 +229,6 @@ pub(super) fn validate<'d>(
                         env_files: document.env_files(),
                         wiring,
                         owner,
-                        borrowed_secrets: document.borrowed_secrets(),
                         ..host.with_inputs(&tree, base_dir(source))
                     },
                     on_edit,

@@ -119,7 +119,7 @@ impl Site {
 
     /// The tables of the provider, the driver, the ingress and the deploys.
     pub(super) fn tables(&self, packages: &BTreeSet<&str>, service_names: bool) -> Vec<Table> {
-        let deploy = Table::single("deploy").with("atomic", true).with("strict", true);
+        let deploy = Table::single("deploy").with("atomic", true);
         let Some(first) = self.first_host() else { return vec![deploy] };
 
         let entry =

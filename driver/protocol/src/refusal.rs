@@ -68,7 +68,7 @@ pub enum RefusalCode {
     RollbackInProgress { operation: OperationId },
     /// Another release is preparing or running a migration. Plan again when it is done.
     DeployInProgress { deploying: Box<crate::history::Deploying> },
-    /// A release with a newer commit was made while this deploy was on its way.
+    /// A release with a newer commit is deployed.
     NewerRelease { release: u64 },
     /// A standby received the request.
     NotLeader { leader: Option<Box<Member>> },

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 
+use driver_protocol::Refusal;
 pub use executor_util::error::chain;
 
 /// The hint for a journal that cannot be written.
@@ -45,7 +46,7 @@ pub struct Failure {
     pub details: Vec<String>,
     /// The command or action that fixes the problem.
     pub hint: Option<String>,
-    /// The front end's own error, which it gets back with all that only it can show.
+    /// A [`Refusal`], or the front end's own error, which it gets back with all that only it can show.
     pub original: Option<Box<dyn Any + Send>>,
 }
 
@@ -57,5 +58,17 @@ impl Failure {
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into()), ..self }
+    }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self {
+            exit: Exit::Refused,
+            message: refusal.message.clone(),
+            details: refusal.details().to_vec(),
+            hint: refusal.hint.clone(),
+            original: Some(Box::new(refusal)),
+        }
     }
 }

@@ -61,7 +61,7 @@ impl Stage {
         {
             return stage;
         }
-        stage.reshapes = !is_deploy || (target.run_settings().strict && is_reshaped(live, target));
+        stage.reshapes = !is_deploy || is_reshaped(live, target);
         let mut awaited = pending::awaited(observed, live, target);
         if !is_deploy {
             awaited.retain(|name| !runs_at_deploy(target, name));

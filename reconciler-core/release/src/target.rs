@@ -43,15 +43,13 @@ pub fn course_of_rollback(
         return Ok(Course::Reject(Some(rollback)));
     }
 
-    let wants_everything =
-        groups.is_empty() && (by == Kind::AutomaticRollback || live.run_settings().strict);
     let rollback = match to {
         Some(number) => {
             require_migrated(observed, live, number)?;
             let number = before_failed_variables(observed, live, groups, number);
-            to_number(live, groups, number, wants_everything)?
+            to_number(live, groups, number)?
         }
-        None if groups.is_empty() => to_previous(observed, live, wants_everything)?,
+        None if groups.is_empty() => to_previous(observed, live)?,
         None => each_to_previous(observed, live, groups)?,
     };
 
@@ -136,12 +134,7 @@ fn before_failed_variables(
     earlier.filter(|earlier| releases.shape(*earlier).is_some()).unwrap_or(number)
 }
 
-fn to_number(
-    live: &ClusterShape,
-    groups: &[GroupId],
-    number: u64,
-    wants_everything: bool,
-) -> Result<Rollback, NoRollback> {
+fn to_number(live: &ClusterShape, groups: &[GroupId], number: u64) -> Result<Rollback, NoRollback> {
     let releases = &live.origin().releases;
     if releases.abandoned.iter().any(|ended| ended.release.number == number) {
         return Err(NoRollback::Unapplied(number));
@@ -152,7 +145,9 @@ fn to_number(
     let (_, later) = releases.split_after(number);
     let refreshes = later.iter().take_while(|release| release.refresh.is_some());
     let mut alike = [number].into_iter().chain(refreshes.map(|release| release.number));
-    if wants_everything && let Some(kept) = alike.find_map(|number| whole_shape(live, number)) {
+    if groups.is_empty()
+        && let Some(kept) = alike.find_map(|number| whole_shape(live, number))
+    {
         let mut rollback = everything(live, kept, u64::ne);
 
         // The groups of an `env set` have the same code, but maybe other variables.
@@ -175,19 +170,13 @@ fn to_number(
     Ok(rollback)
 }
 
-fn to_previous(
-    observed: &ClusterState,
-    live: &ClusterShape,
-    wants_everything: bool,
-) -> Result<Rollback, NoRollback> {
+fn to_previous(observed: &ClusterState, live: &ClusterShape) -> Result<Rollback, NoRollback> {
     let undone = last_in_effect(observed, live, None)?;
     let names: Vec<_> = undone.groups.keys().filter(|name| runs(live, undone, name)).collect();
     let has_only_jobs = !undone.reshapes && names.iter().all(|name| runs_at_deploy(live, name));
 
     let mut rollback = Rollback { release: undone.parent.unwrap_or(0), ..Rollback::default() };
-    if wants_everything
-        && !has_only_jobs
-        && let Some(kept) = undone.parent.and_then(|parent| whole_shape(live, parent))
+    if !has_only_jobs && let Some(kept) = undone.parent.and_then(|parent| whole_shape(live, parent))
     {
         // A group that was rolled back by itself must not get the code again that it has left.
         rollback = everything(live, kept, u64::gt);
@@ -299,10 +288,7 @@ pub(super) fn last_in_effect<'a>(
             release.groups.get(**name).is_some_and(|step| step.from.is_some())
                 && !runs_at_deploy(live, name)
         });
-        let has_shape_to_undo = only.is_none()
-            && release.reshapes
-            && live.run_settings().strict
-            && base == Some(release.number);
+        let has_shape_to_undo = only.is_none() && release.reshapes && base == Some(release.number);
 
         match release.refresh {
             None if has_code_to_undo || has_shape_to_undo => return Ok(release),

@@ -49,11 +49,16 @@ fn must_finish(live: &ClusterShape, node: &NodeRecord) -> bool {
     is_running || (node.pending.is_some() && node.backoff.failures == 0)
 }
 
-/// The live release, if it has a newer commit than `file` and must stay. With `strict` it always must,
-/// and otherwise if it was made while that deploy was on its way.
+/// The live release, if it has a newer commit than `file` and must stay. A commit of the same second
+/// counts as newer if its release was made while that deploy was on its way.
 ///
 /// A shallow clone knows no ancestors, so the time of the commits decides where those do not.
 pub fn newer_release<'a>(live: &'a ClusterShape, file: &ClusterShape) -> Option<&'a Release> {
+    // A developer switches branches all day.
+    if file.origin().started_by_dev.is_some() {
+        return None;
+    }
+
     let note = &file.origin().options.release;
     let mut deploys =
         live.origin().releases.list.iter().filter(|release| release.is_plain_deploy());
@@ -67,9 +72,8 @@ pub fn newer_release<'a>(live: &'a ClusterShape, file: &ClusterShape) -> Option<
     let order = note.committed_at?.cmp(&last.committed_at?);
     let is_older = order.is_lt()
         || last.parent_commit.as_ref().is_some_and(|parent| note.ancestors.first() == Some(parent));
-    let is_strict = live.run_settings().strict || file.run_settings().strict;
     let is_unseen = note.known_release.is_some_and(|known| last.number > known);
-    ((is_strict && is_older) || (is_unseen && (is_older || order.is_eq()))).then_some(last)
+    (is_older || (is_unseen && order.is_eq())).then_some(last)
 }
 
 fn is_undone(live: &ClusterShape, release: &Release) -> bool {

@@ -14,7 +14,7 @@ use crate::id::GroupId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hazard {
-    /// The run would get secrets from the env file of another run.
+    /// The run would get secrets or addresses from the env file of another run.
     BorrowedSecrets,
     /// A checkout has changed a value that only `env set` sends to the server.
     ChangedVariable,
@@ -36,6 +36,8 @@ pub enum Hazard {
     IngressNotReady,
     /// The run's variables were lost with its server.
     LostVariables,
+    /// Pages would lack their assets during a deploy.
+    MissingAssets,
     /// A newer commit is deployed.
     NewerRelease,
     /// A source or a build context has a private key or a private env file.
@@ -52,7 +54,7 @@ pub enum Hazard {
 
 impl Hazard {
     /// Every hazard, in the order of the codes.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::BorrowedSecrets,
         Self::ChangedVariable,
         Self::DataNotKept,
@@ -64,6 +66,7 @@ impl Hazard {
         Self::IncompleteSource,
         Self::IngressNotReady,
         Self::LostVariables,
+        Self::MissingAssets,
         Self::NewerRelease,
         Self::PrivateFile,
         Self::SharedMount,
@@ -95,6 +98,7 @@ impl Hazard {
             Self::IncompleteSource => "incomplete-source",
             Self::IngressNotReady => "ingress-not-ready",
             Self::LostVariables => "lost-variables",
+            Self::MissingAssets => "missing-assets",
             Self::NewerRelease => "newer-release",
             Self::PrivateFile => "private-file",
             Self::SharedMount => "shared-mount",

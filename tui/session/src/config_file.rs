@@ -154,21 +154,6 @@ impl ConfigFile {
         {
             return Err(ConfigError::Invalid(exposures).into());
         }
-        if matches!(self.purpose, Purpose::Apply(flags) if !flags.allowed().contains(Hazard::BorrowedSecrets))
-            && resolved.loaded.shape.run_settings().strict
-            && let Some((path, names)) = resolved.driver.borrowed_secrets.first_key_value()
-        {
-            let names: Vec<_> = names.iter().map(String::as_str).collect();
-            let run = &resolved.loaded.shape.run;
-            let text = format!(
-                "`{run}` would take the secrets {} from {path}, the env file of another run",
-                names.join(", ")
-            );
-            let hint = format!(
-                "set them in a file of this run, and pass that with --env-file; to share them, also pass --env-file {path} before it, or pass --force"
-            );
-            return Err(Failure::new(Exit::Refused, text).hint(hint));
-        }
         Ok(self.resolved.insert(resolved))
     }
 

@@ -64,7 +64,6 @@ impl Site {
         action == Action::Down || (is_lost_locally && self.machines.place == Place::Local)
     }
 
-    #[expect(clippy::too_many_lines, reason = "one arm for each action")]
     fn act(&mut self, action: Action) -> Result<()> {
         let advice = mem::take(&mut self.advice);
         self.has_live_edits |=
@@ -85,11 +84,6 @@ impl Site {
             Action::Race { fault, millis } => self.race(fault, Duration::from_millis(millis)),
             Action::ToggleAtomic => {
                 self.project.is_atomic ^= true;
-                Ok(())
-            }
-            Action::ToggleStrict => {
-                self.project.is_strict ^= true;
-                self.was_strict = true;
                 Ok(())
             }
             Action::EnvOnServer => {

@@ -101,10 +101,9 @@ impl Site {
         Ok(self.client.query::<Status>("status")?.driver)
     }
 
-    /// The version that a visitor gets. A strict rollback may have restored an earlier port.
+    /// The version that a visitor gets. A rollback may have restored an earlier port.
     fn served(&self) -> Result<Option<Version>> {
-        let oldest = if self.was_strict { FIRST_WEB_PORT } else { self.project.web_port };
-        for port in (oldest..=self.project.web_port).rev() {
+        for port in (FIRST_WEB_PORT..=self.project.web_port).rev() {
             if let Some(version) = self.served_at(port)? {
                 return Ok(Some(version));
             }

@@ -30,7 +30,6 @@ pub(super) type Groups = BTreeMap<String, Content>;
 #[derive(Clone, Debug)]
 struct Release {
     groups: Groups,
-    is_strict: bool,
     /// The deploy that a plain rollback of this one returns to, if only one answer can be right.
     previous: Option<u64>,
 }
@@ -187,7 +186,7 @@ impl Site {
             let is_alone = after.newest() == before.newest() + 1;
             let previous = if has_new_code && is_alone { self.oracle.current } else { None };
 
-            let release = Release { groups, is_strict: self.project.is_strict, previous };
+            let release = Release { groups, previous };
             self.oracle.releases.insert(number, release);
             self.oracle.current = is_alone.then_some(number);
         } else if let Some(same) = current.cloned() {
@@ -245,9 +244,8 @@ impl Site {
         let mut running: Vec<&str> = nodes.iter().map(Node::group).collect();
         running.dedup();
         let has_its_groups = release.groups.keys().eq(&running);
-        let was_strict = undone.is_some_and(|undone| self.oracle.releases[&undone].is_strict);
         Promise::RollsBackExactly.require(
-            has_its_groups || !release.is_strict || !was_strict || self.has_live_edits,
+            has_its_groups || undone.is_none() || self.has_live_edits,
             format!("release {number} has {:?}, but {running:?} run", release.groups.keys()),
         )?;
         self.oracle.current = (has_its_groups && to.is_none()).then_some(*number);
@@ -327,9 +325,7 @@ mod tests {
             let content = |edit| Content { version: Some(1), edit };
             let groups = [("web".to_owned(), content(web)), ("worker".to_owned(), content(worker))];
             let previous = Some(number - 1).filter(|previous| *previous > 0);
-            oracle
-                .releases
-                .insert(number, Release { groups: groups.into(), is_strict: false, previous });
+            oracle.releases.insert(number, Release { groups: groups.into(), previous });
         }
 
         assert_eq!(oracle.target(None, None), Some(2));

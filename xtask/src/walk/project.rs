@@ -108,7 +108,6 @@ pub(super) struct Project {
     pub(super) edits: BTreeMap<Role, u32>,
     pub(super) has_canary: bool,
     pub(super) is_atomic: bool,
-    pub(super) is_strict: bool,
     /// True with `deploy.env = "server"`.
     pub(super) has_env_on_server: bool,
     /// The number of values in the `matrix`.
@@ -133,7 +132,6 @@ impl Project {
             edits: BTreeMap::new(),
             has_canary: false,
             is_atomic: false,
-            is_strict: false,
             has_env_on_server: false,
             trials: 0,
             waits_for_up: false,
@@ -212,7 +210,6 @@ impl Project {
              env_file = '.env'
              {confirm}
              deploy.atomic = {atomic}
-             deploy.strict = {strict}
              {env}
              {machines}
              [template.base]
@@ -228,7 +225,6 @@ impl Project {
             uuid = self.uuid,
             confirm = if self.waits_for_up { "confirm = 'manual'" } else { "" },
             atomic = self.is_atomic,
-            strict = self.is_strict,
             env = if self.has_env_on_server { "deploy.env = 'server'" } else { "" },
             machines = machines.tables(),
             provider = machines.provider(),

@@ -38,7 +38,7 @@ pub(super) enum Promise {
     KeepsVariable,
     /// A release that a command, `history` or `LEVELHEAD_RELEASE` names has what runs.
     NamesWhatRuns,
-    /// A rollback restores exactly the right release, and with `strict` also its groups.
+    /// A rollback restores exactly the right release, with its groups.
     RollsBackExactly,
     /// The result in `history` is what has happened to the release.
     ResultsAreTrue,

@@ -41,8 +41,6 @@ pub(super) struct Site {
     /// The releases that `history` has called failed.
     pub(super) failed: BTreeSet<u64>,
     pub(super) oracle: Oracle,
-    /// True once the file has had `deploy.strict`.
-    pub(super) was_strict: bool,
     /// The value of `env set`, and the one that `rollback --env` returns to.
     pub(super) value: Value,
     pub(super) earlier_value: Value,
@@ -80,7 +78,6 @@ impl Site {
             may_mix_secrets: false,
             failed: BTreeSet::new(),
             oracle: Oracle::default(),
-            was_strict: false,
             value: Value::Unset,
             earlier_value: Value::Unknown,
             seeded_secret: None,

@@ -21,7 +21,6 @@ const PATTERNS: &[(usize, &str)] = &[
     (12, "interrupt:ctrl-c|kill|kill-driver:none|none|web|migrate|slow-setup:..1000|..4000"),
     (8, "race:none|slow-setup|slow-migrate|migrate|web:..2000"),
     (20, "toggle-atomic"),
-    (12, "toggle-strict"),
     (6, "tune:web|worker"),
     (4, "sweep:1|2|3"),
     (8, "edit:open|login|login:same:none"),
@@ -75,7 +74,7 @@ const RELEASE_PATTERNS: &[(usize, &str)] = &[
     (2, "rollback-to:1|2|3|4"),
     (2, "rolling:web|worker"),
     (1, "sweep:1|2|3"),
-    (4, "toggle-strict|toggle-atomic"),
+    (1, "toggle-atomic"),
 ];
 const RELEASE_PATTERNS_ON_HOSTS: &[(usize, &str)] =
     &[(12, "env-set|env-set|env-set-bad|env-unset|rollback-env"), (1, "env-on-server")];
@@ -97,8 +96,6 @@ pub(super) enum Action {
     Race { fault: Fault, millis: u64 },
     /// Turn `deploy.atomic` on or off for the next deploy
     ToggleAtomic,
-    /// Turn `deploy.strict` on or off for the next deploy
-    ToggleStrict,
     /// Set `deploy.env = "server"` for all further deploys; only on hosts
     EnvOnServer,
     /// Deploy an edit of one group, without new code

@@ -293,7 +293,6 @@ mod tests {
         assert_eq!(newest(|_, _| {}), None);
         assert_eq!(newest(|own, _| own.canary = Some(1)).unwrap(), "0.1.2 `canary` of group `web`");
         assert_eq!(newest(|_, run| run.atomic = true).unwrap(), "0.1.3 `deploy.atomic`");
-        assert_eq!(newest(|_, run| run.strict = true).unwrap(), "0.1.4 `deploy.strict`");
 
         let judged = newest(|own, _| {
             own.max_errors = Some(Percent::from_hundredths(500));

@@ -115,8 +115,8 @@ impl<'d> Document<'d> {
         document.fill();
         document.drop_groups_if_too_large();
         document.check_identity();
-        document.filler.environment.warn_of_borrowed(&mut document.report);
-        document.filler.environment.warn_of_unreplaced(&mut document.report);
+        let is_seeded = document.owner.as_ref().is_some_and(|owner| owner.seed.is_over());
+        document.filler.report_borrowed(is_seeded, &mut document.report);
         document
     }
 
@@ -139,8 +139,6 @@ impl<'d> Document<'d> {
         environment.kept.clone_from(&self.texts.inputs.kept_env_files);
         environment.of_project = own.iter().map(|file| file.path.clone()).collect();
         environment.own = all().filter(|file| file.span.start >= base_len).cloned().collect();
-        let strict = self.root.get("deploy").and_then(|deploy| deploy.get_ref().get("strict"));
-        environment.is_strict = strict.and_then(|value| value.get_ref().as_bool()) == Some(true);
         if let Some(run) = self.root.get("run") {
             let is_variable = run.get_ref().as_str().is_some_and(|text| text.contains("${"));
             if run.span().start >= base_len || (is_variable && !environment.own.is_empty()) {
@@ -257,11 +255,6 @@ impl<'d> Document<'d> {
     /// The ways in which variables reach the groups.
     pub(crate) fn wiring(&self) -> Wiring {
         self.filler.wiring(self.report.rules)
-    }
-
-    /// By path, the secrets that this run takes from an env file of another run on this machine.
-    pub(crate) fn borrowed_secrets(&self) -> BTreeMap<String, BTreeSet<String>> {
-        self.filler.environment.borrowed_secrets(&self.texts.base_dir)
     }
 
     /// Every file that the document depends on, including optional ones that do not exist.

@@ -6,12 +6,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
-    path::Path,
 };
 
 use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
 use executor_secret::variables::changed_on_reading;
 use reconciler_core::{
+    hazard::Hazard,
     redact::MARK,
     release::{EnvFiles, KeptVariable},
 };
@@ -31,10 +31,6 @@ pub(super) struct Environment {
     /// The files that were read. A value is stored only if the nodes' specs have it too.
     pub(super) read: EnvFiles,
     borrowed: BTreeMap<String, Borrowed>,
-    /// True for `deploy.strict`, with which the files in `own` reach the groups of any run.
-    pub(super) is_strict: bool,
-    /// By the path in `own`, the variables whose values there do not reach a group that reads env files.
-    pub(super) unreplaced: BTreeMap<String, BTreeSet<String>>,
     pub(super) wiring: Wiring,
 }
 
@@ -42,7 +38,8 @@ pub(super) struct Environment {
 #[derive(Clone, Default)]
 struct Borrowed {
     span: Range<usize>,
-    secrets: BTreeSet<String>,
+    /// The secrets, and the URLs. One without a password leads to that run's database all the same.
+    private: BTreeSet<String>,
     others: BTreeSet<String>,
 }
 
@@ -123,51 +120,45 @@ impl Filler {
             else {
                 continue;
             };
+            let value = variables.in_files(part).and_then(|variable| variable.value.as_ref().ok());
+            let is_url = value.is_some_and(|value| value.contains("://"));
             match how {
-                Use::Referenced => borrowed.secrets.insert(part.to_owned()),
+                Use::Referenced => borrowed.private.insert(part.to_owned()),
+                Use::Copied if is_url => borrowed.private.insert(part.to_owned()),
                 Use::Copied => borrowed.others.insert(part.to_owned()),
                 Use::Tested => continue,
             };
         }
     }
-}
 
-impl Environment {
-    pub(super) fn borrowed_secrets(&self, base_dir: &Path) -> BTreeMap<String, BTreeSet<String>> {
-        let here = self.borrowed.iter().filter(|(path, _)| base_dir.join(path).exists());
-        let secrets = here.map(|(path, taken)| (path.clone(), &taken.secrets - &taken.others));
-        secrets.filter(|(_, names)| !names.is_empty()).collect()
-    }
+    /// Refuses the secrets and URLs that this run takes from the env files of another run, and warns of
+    /// the other variables. A run on a server that `is_seeded` reads no further env file.
+    pub(super) fn report_borrowed(&self, is_seeded: bool, out: &mut Report) {
+        for (path, Borrowed { span, private, others }) in &self.environment.borrowed {
+            let own = if is_seeded {
+                "give this run its own with `env set`"
+            } else {
+                "set them in a file of this run, and pass that with --env-file"
+            };
+            let problem = |names: BTreeSet<String>| {
+                let names = Vec::from_iter(names).join(", ");
+                let message =
+                    format!("this run takes {names} from {path}, the env file of another run");
+                let hint = format!("{own}; to share them, pass --env-file {path} first");
+                Diagnostic::new(span.clone(), message).hint(hint)
+            };
 
-    pub(super) fn warn_of_unreplaced(&self, out: &mut Report) {
-        for EnvFile { path, span, .. } in &self.own {
-            let Some(names) = self.unreplaced.get(path) else { continue };
-            let names: Vec<_> = names.iter().map(String::as_str).collect();
-            let message = format!(
-                "nodes do not get {} from {path}, because their `boot.env_file` names another file",
-                names.join(", ")
-            );
-            let hint = format!("set `strict = true` in [deploy], or add {path} to `boot.env_file`");
-            out.warn(Diagnostic::new(span.clone(), message).hint(hint));
-        }
-    }
+            // A checkout without the file deploys the values that the run has already.
+            let mut warned = others.clone();
+            let refused = private - others;
+            if !self.base_dir.join(path).exists() {
+                warned.extend(refused);
+            } else if !refused.is_empty() {
+                out.refuse(Hazard::BorrowedSecrets, problem(refused));
+            }
 
-    pub(super) fn warn_of_borrowed(&self, out: &mut Report) {
-        for (path, Borrowed { span, secrets, others }) in &self.borrowed {
-            let kinds = [("secrets", secrets - others), ("variables", others.clone())];
-            let taken = kinds.into_iter().filter(|(_, names)| !names.is_empty());
-            let taken: Vec<_> = taken
-                .map(|(kind, names)| format!("the {kind} {}", Vec::from_iter(names).join(", ")))
-                .collect();
-            if !taken.is_empty() {
-                let message = format!(
-                    "this run takes {} from {path}, the env file of another run",
-                    taken.join(" and ")
-                );
-                let hint = format!(
-                    "set them in a file of this run, and pass that with --env-file; to share them, also pass --env-file {path} before it"
-                );
-                out.warn(Diagnostic::new(span.clone(), message).hint(hint));
+            if !warned.is_empty() {
+                out.warn(problem(warned));
             }
         }
     }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
-use executor_secret::variables::{EnvFormat, EnvReference, Piece, Variables};
+use executor_secret::variables::{EnvFormat, EnvReference, Piece};
 use executor_util::placeholder;
 use reconciler_core::tree::CollectTree as _;
 use toml::{
@@ -141,8 +141,7 @@ impl Filler {
             if file.format == EnvFormat::Compose {
                 file.format = EnvFormat::ComposeService;
             }
-            let is_overridden = self.is_of_other_run(&file)
-                || (self.environment.is_strict && self.environment.base_len.is_none());
+            let is_overridden = self.is_of_other_run(&file) || self.environment.base_len.is_none();
             let adds_names = self.is_of_project(&file);
             files.push(GroupFile {
                 file: self.as_needed(file),
@@ -155,35 +154,6 @@ impl Filler {
             }
         }
         files
-    }
-
-    /// Notes the values of `--env-file` that a group with these files and `listed` names does not get.
-    fn note_unreplaced(
-        &mut self,
-        outer: &Variables,
-        group: &GroupWiring,
-        listed: &BTreeMap<String, Range<usize>>,
-    ) {
-        let gets_all = group.files.iter().any(|used| self.is_of_project(&used.file));
-        let environment = &mut self.environment;
-        for own in environment
-            .own
-            .iter()
-            .filter(|own| group.files.iter().all(|used| used.file.path != own.path))
-        {
-            for name in environment.read.get(&own.path).into_iter().flat_map(BTreeMap::keys) {
-                let [given, got] = [outer, &self.scope.variables]
-                    .map(|all| all.in_files(name).map(|variable| &variable.value));
-                let is_missed = if listed.contains_key(name) { given != got } else { gets_all };
-                if is_missed && !group.taken.contains(name) && environment.base_len.is_none() {
-                    environment
-                        .unreplaced
-                        .entry(own.path.clone())
-                        .or_default()
-                        .insert(name.clone());
-                }
-            }
-        }
     }
 
     /// Adds the variables of the group's files and of `env set`, unless it has its own of that name.
@@ -210,7 +180,6 @@ impl Filler {
                 listed.extend(names.map(|name| (name, span.clone())));
             }
         }
-        self.note_unreplaced(&outer, group, &listed);
         for (name, span) in listed.into_iter().filter(|(name, _)| !group.taken.contains(name)) {
             match self.file_variable(&name, &span, out) {
                 Ok(Some(text)) => insert(boot, "env", name, tree::string(span, text)),

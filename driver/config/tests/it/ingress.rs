@@ -340,19 +340,14 @@ fn trusted_headers_are_whole_names() {
 }
 
 #[test]
-fn assets_without_surge_are_warned_of() {
+fn assets_without_surge_are_refused() {
     for (path, count) in [("/static", 1), ("/api", 0)] {
         let other = WEB.replace("web", "other").replace("count = 1", "policy.update.max_surge = 0");
         let head = HEAD.replace("version = 1", "version = 2");
         let text =
             format!("{head}{WEB}domains = 'a.test'\n{other}domains = 'a.test'\npath = '{path}'");
-        let strict = Source::new("cluster.toml", format!("{text}\n[deploy]\nstrict = true"));
-        assert_eq!(
-            driver_config::resolve(&strict, &Inputs::default(), &registry()).is_err(),
-            count > 0
-        );
         let source = Source::new("cluster.toml", text);
         let resolved = driver_config::resolve(&source, &Inputs::default(), &registry()).unwrap();
-        assert_eq!(format!("{:?}", resolved.warnings).matches("lack their assets").count(), count);
+        assert_eq!(format!("{:?}", resolved.hazards).matches("lack their assets").count(), count);
     }
 }

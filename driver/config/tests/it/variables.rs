@@ -257,14 +257,43 @@ fn a_placeholder_in_an_env_file_gets_a_warning() {
 }
 
 #[test]
-fn an_env_file_of_the_command_line_reaches_the_nodes_or_is_reported() {
-    for (top, mode, warnings) in [("", "MODE=dev", 1), ("deploy.strict = true", "MODE=prod", 0)] {
-        let mut project = Project::new(top, "boot.command = 'run'\nboot.env_file = '.env'", &[])
-            .with(".env", "MODE=dev")
-            .with("prod.env", "MODE=prod");
-        project.inputs.env_files = vec![project.dir.path().join("prod.env")];
-        assert_eq!(pairs(&project.boot().env), [mode]);
-        assert_eq!(project.resolved().warnings.len(), warnings);
+fn an_env_file_of_the_command_line_reaches_the_nodes() {
+    let mut project = Project::new("", "boot.command = 'run'\nboot.env_file = '.env'", &[])
+        .with(".env", "MODE=dev")
+        .with("prod.env", "MODE=prod");
+    project.inputs.env_files = vec![project.dir.path().join("prod.env")];
+    assert_eq!(pairs(&project.boot().env), ["MODE=prod"]);
+    assert!(project.resolved().warnings.is_empty());
+}
+
+#[test]
+fn another_run_is_refused_the_secrets_and_urls_of_the_base_file() {
+    for (line, own_line, is_refused) in [
+        ("API_TOKEN=live-7f3a", "", true),
+        ("DATABASE_URL=postgres://db.test/production", "", true),
+        ("DATABASE_URL=postgres://db.test/production", "DATABASE_URL=postgres://db.test/b", false),
+        ("LOG_LEVEL=info", "", false),
+    ] {
+        let mut project = Project::new("", "boot.command = 'run'\nboot.env_file = '.env'", &[])
+            .with_overlay("run = 'staging'")
+            .with(".env", line)
+            .with("staging.env", own_line);
+        project.inputs.env_files = vec![project.dir.path().join("staging.env")];
+        assert_eq!(project.resolved().hazards.len(), usize::from(is_refused), "{line}");
+
+        project.inputs.env_files.insert(0, project.dir.path().join(".env"));
+        assert!(project.resolved().hazards.is_empty(), "{line} is shared on purpose");
+    }
+}
+
+#[test]
+fn a_safe_mode_changes_nothing_and_an_unsafe_one_stops_only_deploys() {
+    let resolved = |top| Project::new(top, "boot.command = 'run'", &[]).resolved();
+    let plain = resolved("").loaded.shape;
+    for (top, is_refused) in [("deploy.strict = true", false), ("deploy.strict = false", true)] {
+        let file = resolved(top);
+        assert_eq!(file.loaded.shape.run_settings(), plain.run_settings(), "{top}");
+        assert_eq!(file.exposures.is_some(), is_refused, "{top}");
     }
 }
 

@@ -9,12 +9,12 @@ use reconciler_core::{
     release::{self, Course, Kind, Outcome, Rollback, Scope, Stage},
 };
 
-use super::releases::{no_rollback, variables_note};
+use super::releases::{DEPLOY_EARLIER, no_rollback, variables_note};
 use crate::state::StateRef;
 
 const JOB_STAYS: &str =
     "This job does not run again, and what it changed, such as a schema, is not undone.";
-const KEEPS_CODE: &str = "Warning: it stays on the code that the other groups leave. To take it back too, check out the earlier version and run `up`.";
+const KEEPS_CODE: &str = "Warning: it stays on the code that the other groups leave. To take it back too, check out the earlier version and run `up --allow newer-release`.";
 const OTHER_PROVIDER: &str =
     "Warning: it keeps its code, because that release ran on another provider.";
 const ONLY_CODE: &str =
@@ -84,8 +84,7 @@ impl StateRef<'_> {
                 "`{}` ran on provider `{}`, which is no longer declared",
                 group.group, group.spec.provider
             );
-            return Err(refuse(RefusalKind::Invalid, message)
-                .with_hint("check out that version, and run `levelhead up`"));
+            return Err(refuse(RefusalKind::Invalid, message).with_hint(DEPLOY_EARLIER));
         }
         Ok(target)
     }
@@ -150,10 +149,7 @@ impl StateRef<'_> {
         let mut notes: Vec<_> = notes.into_iter().collect();
         if rollback.scope == Scope::Everything {
             notes.extend(self.login_note(rollback.release, target));
-        } else if is_of_run
-            && self.shape.run_settings().strict
-            && let Some((group, _)) = notes.first()
-        {
+        } else if is_of_run && let Some((group, _)) = notes.first() {
             notes.push((group.clone(), ONLY_CODE.to_owned()));
         }
         notes

@@ -10,6 +10,7 @@ use executor_plugin::Preparation;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
+    hazard::Hazard,
     id::{GroupId, LogicalNodeId},
     observed::ClusterState,
     placement::Forecast,
@@ -17,6 +18,10 @@ use reconciler_core::{
 };
 
 use crate::state::StateRef;
+
+/// The way to an earlier version that no rollback can restore.
+pub(super) const DEPLOY_EARLIER: &str =
+    "check out that version, and run `levelhead up --allow newer-release`";
 
 impl StateRef<'_> {
     /// Refuses a rollback of unknown groups, or of a run that is down.
@@ -68,15 +73,9 @@ impl StateRef<'_> {
     pub(super) fn refuse_older_commit(&self, edit: &Edit) -> Result<(), Refusal> {
         let Edit::File { shape, .. } = edit else { return Ok(()) };
         let Some(newer) = release::newer_release(self.shape, shape) else { return Ok(()) };
-        let is_strict = self.shape.run_settings().strict || shape.run_settings().strict;
-        let (when, flag) = if is_strict { ("", " with --force") } else { (" in the meantime", "") };
         let commit = newer.commit.clone().unwrap_or_default();
-        let message =
-            format!("release {} has deployed the newer commit {commit}{when}", newer.number);
-        Err(refuse(RefusalKind::Forbidden, message)
-            .with_hint(format!(
-                "update your checkout, or repeat the command{flag} to deploy the older commit"
-            ))
+        let message = format!("release {} has deployed the newer commit {commit}", newer.number);
+        Err(Refusal::hazard(Hazard::NewerRelease, message, Vec::new(), "update your checkout")
             .with_code(RefusalCode::NewerRelease { release: newer.number }))
     }
 
@@ -110,7 +109,7 @@ pub(super) fn no_rollback(why: &NoRollback) -> Refusal {
         | NoRollback::Unmigrated(..)
         | NoRollback::OnlyJob(_)
         | NoRollback::Undeclared(..)
-        | NoRollback::Shape(_) => "check out that version, and run `levelhead up`".to_owned(),
+        | NoRollback::Shape(_) => DEPLOY_EARLIER.to_owned(),
     };
     Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, why.to_string()) }
 }

@@ -37,7 +37,7 @@ pub fn read(
         .collect_tree();
     let deploy = root.sub("deploy", &keys::DEPLOY, out);
     settings.atomic = deploy.flag("atomic", out);
-    settings.strict = deploy.flag("strict", out);
+    deploy.flag("strict", out);
     if deploy.raw("keep_databases").is_some() && !deploy.flag("keep_databases", out) {
         let message = "`keep_databases = false` is no longer a choice";
         let hint =
@@ -55,4 +55,20 @@ pub fn read(
     }
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings
+}
+
+/// Reports the values in `[deploy]` that ask for an unsafe mode. Their file may not be deployed, but
+/// stays valid, so that its run can be inspected, rolled back and taken down.
+pub fn check_unsafe_modes(root: &Section<'_>, refused: &mut Report) {
+    // `read` has reported the values of the wrong type.
+    let quiet = &mut Report::default();
+    let deploy = root.sub_free("deploy", "", quiet);
+
+    if let Some(value) = deploy.raw("strict")
+        && !deploy.flag("strict", quiet)
+    {
+        let hint = "remove the key; to override one check, pass `--allow newer-release` or `--allow borrowed-secrets` to `up`";
+        refused
+            .push(Diagnostic::new(value.span(), "`deploy.strict` cannot be turned off").hint(hint));
+    }
 }

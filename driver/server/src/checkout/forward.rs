@@ -484,6 +484,10 @@ impl Checkout {
             }
             Location::Here => self.front_end.open(purpose)?,
         };
+        if self.host.is_some() {
+            super::variables::refuse_borrowed(&context, reset)?;
+        }
+
         let providers = &context.loaded().providers;
         let uuid = context.loaded().shape.uuid;
         let fleet = Fleet { checkout: self, providers, uuid };

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use reconciler_core::hazard::Allowed;
+use reconciler_core::hazard::{Allowed, Hazard};
 
 pub struct CommandLine {
     /// All its words, from the program's name on.
@@ -81,4 +81,11 @@ pub struct ResetFlags {
     pub renew_certificates: bool,
     pub force: bool,
     pub allow: Allowed,
+}
+
+impl ResetFlags {
+    /// True if `--allow` or `--force` overrides the check for `hazard`.
+    pub(crate) fn allows(self, hazard: Hazard) -> bool {
+        self.allow.contains(hazard) || (self.force && Hazard::FORCED.contains(&hazard))
+    }
 }

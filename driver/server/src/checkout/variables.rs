@@ -3,18 +3,20 @@
 use std::{collections::BTreeSet, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
 use driver_config::{Resolved, delivered::SecretValues, run_variables::StoredVariables};
+use driver_protocol::Refusal;
 use executor_secret::{
     variables::{CheckoutId, OwnedVariables, Seed},
     written,
 };
 use reconciler_core::{
     desired::{ClusterShape, SecretRef},
+    hazard::Hazard,
     tree::CollectTree as _,
 };
 
 use super::{behind::git, command::person};
 use crate::{
-    code,
+    ResetFlags, code,
     error::{Outcome, cannot},
     failure::{Exit, Failure},
     front_end::Context,
@@ -52,6 +54,23 @@ pub(super) fn owned(
         required: BTreeSet::new(),
     };
     Arc::new(OwnedVariables { run, checkout, seed })
+}
+
+/// Keeps the secrets of another run from seeding this one. The plan refuses them too, but only once the
+/// server has them.
+pub(super) fn refuse_borrowed(context: &Context, flags: ResetFlags) -> Outcome {
+    let owner = context.resolved().and_then(|file| file.driver.owner.as_ref());
+    if flags.allows(Hazard::BorrowedSecrets) || owner.is_some_and(|owner| owner.seed.is_over()) {
+        return Ok(());
+    }
+
+    let findings = &context.loaded().shape.origin().options.findings;
+    match findings.iter().find(|finding| finding.hazard == Hazard::BorrowedSecrets) {
+        Some(found) => {
+            Err(Refusal::hazard(found.hazard, &found.message, Vec::new(), &found.repair).into())
+        }
+        None => Ok(()),
+    }
 }
 
 /// Adds the secrets of `file` to `command`. Returns the run's variables as they are once it is deployed.

@@ -297,8 +297,8 @@ defects! {
     VariableDropped => "release-is-as-asked",
     /// A plain rollback is read as one to the first release.
     RollbackTooFar => "rollback-is-exact",
-    /// The file's `deploy.strict` is not read.
-    StrictIgnored => "rollback-is-exact",
+    /// A plain rollback restores only the code of the groups that the run has now.
+    RollbackOfCodeOnly => "rollback-is-exact",
     /// The provider does not report a node's database.
     DatabaseIgnored => "database-kept",
     /// `rollback` deploys the file.

@@ -396,7 +396,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         reshaped(sim, written, &row.shape);
         if !revised(written.shape, &row.shape).is_empty()
             || rejects_release(written.shape, &row.shape)
-            || is_strict_release(sim, written.shape, &row.shape)
+            || reshapes(written.shape, &row.shape)
         {
             let last = row.shape.origin().releases.list.last();
             sim.truth
@@ -464,11 +464,10 @@ fn rejects_release(old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
             })
 }
 
-/// With `strict`, a change of groups, routes or schedules alone is a release too.
-fn is_strict_release(sim: &Simulation, old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
+/// A change of groups, routes or schedules alone is a release too.
+fn reshapes(old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
     let releases = &new.origin().releases;
-    sim.setup().is_some_and(|setup| setup.strict)
-        && old.is_some_and(|old| old.origin().releases.list.len() < releases.list.len())
+    old.is_some_and(|old| old.origin().releases.list.len() < releases.list.len())
         && releases.list.last().is_some_and(|last| last.reshapes)
 }
 
@@ -495,7 +494,7 @@ pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> 
 fn fired(sim: &mut Simulation, written: &Written<'_>) {
     let Some(shape) = sim.disk.shape().map(|row| Arc::clone(&row.shape)) else { return };
     let Some(group) = shape.groups().find(|group| group.group.as_str() == CRON) else {
-        // A strict rollback has removed the job.
+        // A rollback has removed the job.
         sim.truth.is_firing = false;
         return;
     };

@@ -262,7 +262,7 @@ fn drained_at_gateways(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     }
 
-    // A strict rollback to a release without the site removes the gateways together with the nodes.
+    // A rollback to a release without the site removes the gateways together with the nodes.
     if let Some(row) = sim.disk.shape()
         && row.shape.services().next().is_none()
         && row.shape.origin().releases.list.last().is_some_and(|last| last.kind == Kind::Rollback)

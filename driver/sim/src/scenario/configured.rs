@@ -74,7 +74,7 @@ impl Script {
         super::releases::add_matrix(&mut setup, inputs, &mut Rng::new(seed, "matrix"));
         inputs.sort_by_key(|timed| timed.at);
         let rng = &mut Rng::new(seed, "commands");
-        super::releases::add(&mut setup, &script.scenario, &mut script.actions, rng);
+        super::releases::add(&script.scenario, &mut script.actions, rng);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
     }

@@ -12,7 +12,7 @@ use crate::world::{config::RENTED, training::TRAIN};
 
 /// The code, and the value of the variable, with which a node of a series crashes.
 const CRASHING: u32 = 99;
-/// The last group comes and goes if the run is strict.
+/// The last group comes and goes.
 const GROUPS: [&str; 3] = ["web", "worker", "mailer"];
 
 /// A series of deploys, changes of a variable and rollbacks. Most begin when the one before has ended.
@@ -28,7 +28,6 @@ pub(super) fn series(seed: u64) -> Script {
         probed: false,
     });
     let setup = Setup {
-        strict: !rng.one_in(3),
         atomic: rng.one_in(2),
         secrets: rng.one_in(2),
         crashing: Some(CRASHING),
@@ -41,7 +40,7 @@ pub(super) fn series(seed: u64) -> Script {
     let turns = small(rng.between(8, 14));
     for turn in 1..=turns {
         let step = if turn <= 2 || rng.below(5) < 2 {
-            deploy(turn, &setup, &mut broken, rng)
+            deploy(turn, &mut broken, rng)
         } else {
             vec![Action::Command(command(turn, &GROUPS, rng))]
         };
@@ -67,12 +66,7 @@ pub(super) fn series(seed: u64) -> Script {
 }
 
 /// Gives one or two groups new code, and fixes the group that was `broken`.
-fn deploy(
-    code: u32,
-    setup: &Setup,
-    broken: &mut Option<&'static str>,
-    rng: &mut Rng,
-) -> Vec<Action> {
+fn deploy(code: u32, broken: &mut Option<&'static str>, rng: &mut Rng) -> Vec<Action> {
     let edit = |name: &str, code| Action::Edit(name.to_owned(), code);
     let first = *rng.pick(&GROUPS[..2]);
     let second = *rng.pick(&GROUPS);
@@ -86,7 +80,7 @@ fn deploy(
             actions.push(edit(name, Some(CRASHING)));
             *broken = Some(name);
         }
-        2 if setup.strict => actions.push(edit(GROUPS[2], None)),
+        2 => actions.push(edit(GROUPS[2], None)),
         _ => {}
     }
     actions.push(Action::Command(Command::Up));
@@ -106,14 +100,8 @@ fn command(turn: u32, groups: &[&str], rng: &mut Rng) -> Command {
     }
 }
 
-/// Makes some scripts strict, and gives some such commands just after their other inputs.
-pub(super) fn add(
-    setup: &mut Setup,
-    scenario: &Scenario,
-    actions: &mut Vec<(u64, Action)>,
-    rng: &mut Rng,
-) {
-    setup.strict = rng.one_in(3);
+/// Gives some scripts such commands just after their other inputs.
+pub(super) fn add(scenario: &Scenario, actions: &mut Vec<(u64, Action)>, rng: &mut Rng) {
     if !rng.one_in(3) {
         return;
     }

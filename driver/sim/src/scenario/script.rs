@@ -86,8 +86,6 @@ pub struct Setup {
     pub database: Option<u32>,
     /// Sets `deploy.atomic`.
     pub atomic: bool,
-    /// Sets `deploy.strict`.
-    pub strict: bool,
     /// A revision, or a value of the run's variable, with which a workload exits at once. With this,
     /// nothing else may make a node fail.
     pub crashing: Option<u32>,

@@ -241,9 +241,6 @@ impl ConfigFile {
         if self.setup.atomic && self.defect != Some(Defect::AtomicIgnored) {
             lines.push("deploy.atomic = true".to_owned());
         }
-        if self.setup.strict && self.defect != Some(Defect::StrictIgnored) {
-            lines.push("deploy.strict = true".to_owned());
-        }
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
         lines.extend(self.declared().map(|(group, revision)| self.group_text(group, *revision)));
         lines.extend(

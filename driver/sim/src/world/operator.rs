@@ -277,6 +277,10 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Restore(None) if sim.defect == Some(Defect::RollbackTooFar) => {
             Edit::Restore { groups: Vec::new(), to: Some(1) }
         }
+        Command::Restore(None) if sim.defect == Some(Defect::RollbackOfCodeOnly) => {
+            let groups = state.shape().groups().map(|group| group.group.clone());
+            Edit::Restore { groups: groups.collect(), to: None }
+        }
         Command::Restore(_) if sim.defect == Some(Defect::RollbackDeploys) => {
             return change(sim, &Command::Up, state);
         }

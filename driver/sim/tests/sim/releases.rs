@@ -14,7 +14,7 @@ fn series(turns: &[Value]) -> Script {
         steps.extend(actions.as_array().unwrap().iter().map(|action| json!([turn * 30, action])));
     }
 
-    let mut script = script(&json!({}), &json!({"strict": true, "crashing": 9}), &steps.into());
+    let mut script = script(&json!({}), &json!({"crashing": 9}), &steps.into());
     let web = script.scenario.groups[0].clone();
     script.scenario.groups.push(Group { name: "worker".to_owned(), ..web });
     script
@@ -35,9 +35,9 @@ fn a_rollback_that_restores_or_names_another_release_is_found() {
 }
 
 #[test]
-fn a_strict_rollback_that_leaves_out_a_group_is_found() {
+fn a_rollback_that_leaves_out_a_group_is_found() {
     let removal = json!([{"edit": ["worker", null]}, {"edit": ["web", 1]}, {"command": "up"}]);
-    assert_found("strict-ignored", series(&[removal, rollback()]));
+    assert_found("rollback-of-code-only", series(&[removal, rollback()]));
 }
 
 #[test]

@@ -184,10 +184,10 @@ tables! {
 
     DEPLOY("[deploy]") {
         /// Undoes the whole release if one of its groups fails. Default: false.
+        #[sample(Invisible, "deploy.atomic = true")]
         atomic("0.1.3", Plain, Operation): Flag,
-        /// Refuses an older commit and another run's secrets, and lets `rollback` restore groups and routes. Default: false.
-        #[sample(Invisible, "deploy = { atomic = true, strict = true }")]
-        strict("0.1.4", Plain, Operation): Flag,
+        /// Has no effect, and cannot be false.
+        strict("0.1.4", Client, Operation): Flag,
         /// With `server`, env files seed a run with `driver.host` once, and then only `levelhead env` changes its variables. Default: `checkout`.
         #[sample(Invisible, "deploy.env = 'server'")]
         env("0.1.5", Plain, Operation): Words(&["checkout", "server"]),

@@ -1,5 +1,6 @@
 //! Converts the failures of the code for `[driver] host`, in both directions.
 
+use driver_protocol::Refusal;
 use driver_server::failure as server;
 
 use super::exit::{Exit, Failure};
@@ -7,6 +8,9 @@ use super::exit::{Exit, Failure};
 impl From<server::Failure> for Failure {
     fn from(failure: server::Failure) -> Self {
         let server::Failure { exit, message, details, hint, original } = failure;
+        if let Some(refusal) = original.as_ref().and_then(|any| any.downcast_ref::<Refusal>()) {
+            return refusal.clone().into();
+        }
         if let Some(original) = original
             && let Ok(original) = original.downcast::<Self>()
         {

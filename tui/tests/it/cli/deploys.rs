@@ -313,8 +313,8 @@ fn all_groups_of_an_atomic_release_go_back() {
 }
 
 #[test]
-fn groups_go_back_with_a_failed_release_and_with_a_strict_rollback() {
-    let project = Project::deployed("deploy = { atomic = true, strict = true }", "");
+fn groups_go_back_with_a_failed_release_and_with_a_rollback() {
+    let project = Project::deployed("deploy.atomic = true", "");
     let world = &project.0;
     let file = project.read("cluster.toml").replace("[group.worker]", "[group.mailer]");
     project.put("cluster.toml", &file);

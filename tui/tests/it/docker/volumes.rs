@@ -126,9 +126,7 @@ fn a_database_beside_the_code_gets_a_volume_for_that_file() {
                 echo -n {version} >> rows; echo -n {version} >> $(readlink -f rows)-wal; exec sleep 3600"""]
             {more}"#
         );
-        let rest =
-            "\n[volume.etc-rows]\nprovider = 'box'\n[deploy]\natomic = true\nstrict = true\n";
-        let rest = if more.is_empty() { &rest[rest.find("[deploy]").unwrap() - 1..] } else { rest };
+        let rest = if more.is_empty() { "" } else { "\n[volume.etc-rows]\nprovider = 'box'\n" };
         // A rollback must not restore the surge, which the volume rules out.
         let surge = if more.is_empty() { "[group.db.policy.update]\nmax_surge = 1" } else { "" };
         let db = group("db", 1, &command, surge);

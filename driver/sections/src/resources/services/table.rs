@@ -19,6 +19,7 @@ use driver_syntax::{
 use executor_util::placeholder::uses_port;
 use reconciler_core::{
     desired::{NodeSpec, ResourceSpec, ServiceSpec},
+    hazard::Hazard,
     id::ResourceName,
     time::Millis,
 };
@@ -68,13 +69,9 @@ pub(crate) fn read<'d>(
             surge::apply(group, &own, others, out);
         }
     }
-    let quiet = &mut Report::default();
-    let is_strict = file.root.sub_free("deploy", "", quiet).flag("strict", quiet);
     for group in &*groups {
-        match check_assets(group, &services) {
-            Some(problem) if is_strict => out.push(problem),
-            Some(problem) => out.warn(problem),
-            None => {}
+        if let Some(problem) = check_assets(group, &services) {
+            out.refuse_group(&group.group.group, Hazard::MissingAssets, problem);
         }
         check_max_errors(group, groups, &services, out);
     }

@@ -134,21 +134,14 @@ fn rollback_is_exact(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         keeps_variable(last, target)?;
     }
 
-    let is_strict = is_series(sim) && sim.setup().is_some_and(|setup| setup.strict);
     let has_other_groups = !last.services.keys().eq(target.services.keys());
     unless(
-        is_strict
+        is_series(sim)
             && group.is_none()
             && target.has_served
             && oracle.is_at_rest()
             && has_other_groups,
-        || {
-            format!(
-                "a strict rollback leaves {}, not {}",
-                codes(&last.services),
-                codes(&target.services)
-            )
-        },
+        || format!("a rollback leaves {}, not {}", codes(&last.services), codes(&target.services)),
     )
 }
 

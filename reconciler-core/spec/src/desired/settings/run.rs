@@ -23,7 +23,6 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-#[expect(clippy::struct_excessive_bools, reason = "each is a key of the file")]
 pub struct RunSettings {
     /// The limits on concurrent effects.
     #[serde(skip_serializing_if = "is_default")]
@@ -72,10 +71,6 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub atomic: bool,
-    /// True if a rollback restores groups and routes too, and an older commit is refused.
-    #[doc(hidden)]
-    #[serde(skip_serializing_if = "is_default")]
-    pub strict: bool,
     /// True if env files only seed the variables of a run on a server.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
@@ -99,7 +94,6 @@ impl RunSettings {
         let Self {
             rented: _,
             atomic,
-            strict,
             env_on_server,
             supply,
             restart_budget,
@@ -132,7 +126,6 @@ impl RunSettings {
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
         keys.extend(atomic.then(|| ("deploy.atomic".to_string(), "true".to_string())));
-        keys.extend(strict.then(|| ("deploy.strict".to_string(), "true".to_string())));
         keys.extend(env_on_server.then(|| ("deploy.env".to_string(), "\"server\"".to_string())));
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
@@ -154,7 +147,6 @@ const DEFAULT: &RunSettings = &RunSettings {
     notify: None,
     ingress: None,
     atomic: false,
-    strict: false,
     env_on_server: false,
     restart_budget: None,
     retention: Retention::DEFAULT,

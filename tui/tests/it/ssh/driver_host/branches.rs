@@ -10,8 +10,6 @@ const CREATE: &str = "levelhead volume backup data ../data.tar --stop
 const REMOVE: &str = "levelhead down --volumes --yes --overlay branch.toml";
 
 const SITE: &str = r#"
-[deploy]
-strict = true
 [notify]
 command = ["true"]
 [ingress]

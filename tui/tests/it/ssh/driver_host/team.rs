@@ -86,10 +86,14 @@ fn staging_gets_its_own_values_and_names_those_of_production() {
     let deploy = "levelhead up -d --yes --overlay staging.toml --env-file staging.env";
     ada.write("staging.toml", &format!("run = 'shop-staging'\n{}", blocks(STAGING, "toml")[0]));
     ada.write("staging.env", "MODE=test\nAPI_TOKEN=staging-token\n");
-    assert_has(&ada.expect(71, deploy).err, &["MAIL_PASSWORD"]);
-    ada.expect(0, "sed -i '/^strict/d' cluster.toml");
-    let up = ada.expect(0, deploy);
-    assert_has(&up.err, &["takes the secrets MAIL_PASSWORD from .env"]);
+    assert_has(
+        &ada.expect(71, deploy).err,
+        &["takes MAIL_PASSWORD from .env", "--allow borrowed-secrets"],
+    );
+    let search = format!("grep -rl staging-token {} || true", rig.home(1).display());
+    assert_eq!(rig.on_host(1, &search).trim(), "", "a refused deploy has sent its values");
+    let up = ada.expect(0, &format!("{deploy} --allow borrowed-secrets"));
+    assert_has(&up.err, &["deployed release 1"]);
     assert_eq!(last(&rig, "release"), "1 test staging-token for-live-mail");
     ada.expect(0, "rm .env staging.env; levelhead plan --overlay staging.toml --detailed-exitcode");
     ada.expect(0, "levelhead down --yes --overlay staging.toml && levelhead down --yes");

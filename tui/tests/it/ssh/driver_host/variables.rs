@@ -219,7 +219,6 @@ fn env_set_wins_over_the_file_until_it_is_undone() {
 fn a_group_that_a_rollback_brings_back_follows_env_set() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = seeded(&rig, "boot.env = { DB_HOST = 'old', QUEUE = 'old' }\n");
-    ada.expect(0, "sed -i '1i deploy.strict = true' cluster.toml; levelhead up -d --yes");
     ada.expect(0, "sed -i 's/group.web/group.app/; s/, QUEUE = .old.//' cluster.toml");
     ada.expect(0, "levelhead up -d --yes && levelhead env set DB_HOST=new --yes");
 
@@ -270,7 +269,7 @@ fn a_new_run_takes_all_its_values_from_an_export() {
 fn a_late_job_with_a_shallow_clone_cannot_ship_an_older_commit() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = Checkout::new(&rig, "ada");
-    ada.declare(&rig, Some(1), &format!("{APP}[deploy]\nstrict = true\n"));
+    ada.declare(&rig, Some(1), APP);
     ada.write(".env", "API_TOKEN=first-7f3a\n");
     ada.expect(
         0,
@@ -284,9 +283,9 @@ fn a_late_job_with_a_shallow_clone_cannot_ship_an_older_commit() {
     assert!(ada.expect(0, "git rev-parse HEAD").out.starts_with(&commit), "{commit}");
     assert_has(
         &ada.expect(71, "cd ../job1 && levelhead up -d --yes").err,
-        &["newer commit", "--force"],
+        &["newer commit", "--allow newer-release"],
     );
-    ada.expect(0, "cd ../job1 && levelhead up -d --yes --force");
+    ada.expect(0, "cd ../job1 && levelhead up -d --yes --allow newer-release");
 }
 
 #[test]

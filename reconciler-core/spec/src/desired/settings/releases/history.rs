@@ -318,7 +318,7 @@ impl KeptShape {
     }
 }
 
-/// One confirmed change that gave groups other revisions or, with `strict`, changed the application.
+/// One confirmed change that gave groups other revisions or changed the groups, routes or schedules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     pub number: u64,
