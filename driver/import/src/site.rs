@@ -119,8 +119,8 @@ impl Site {
 
     /// The tables of the provider, the driver, the ingress and the deploys.
     pub(super) fn tables(&self, packages: &BTreeSet<&str>, service_names: bool) -> Vec<Table> {
-        let deploy = Table::single("deploy").with("atomic", true);
-        let Some(first) = self.first_host() else { return vec![deploy] };
+        let deploy = Table::single("deploy");
+        let Some(first) = self.first_host() else { return Vec::new() };
 
         let entry =
             |(name, address): &(String, String)| Value::with("name", name).and("address", address);

@@ -1,4 +1,4 @@
-//! `[deploy] atomic`: if one group of a release fails, all of them go back.
+//! Atomic releases: if one group of a release fails, all of them go back.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -12,13 +12,23 @@ use crate::{
     util::tree::CollectTree as _,
 };
 
+/// True if the groups of the newest release go back together.
+///
+/// A release of a version before 0.2.0 ends by the rule that it began with. It was atomic if it has
+/// kept a shape to return to.
+pub(super) fn applies(live: &ClusterShape) -> bool {
+    let releases = &live.origin().releases;
+    let recorded = releases.list.last().and_then(|last| last.is_atomic);
+    live.is_atomic() && recorded.unwrap_or_else(|| releases.baseline().is_some())
+}
+
 /// The groups of the open release, and of the unfinished ones that it has superseded.
 fn open_groups<'a>(observed: &ClusterState, live: &'a ClusterShape) -> BTreeSet<&'a GroupId> {
     let releases = &live.origin().releases.list;
     let Some(last) = releases.last().filter(|last| observed.result_of(last).is_none()) else {
         return BTreeSet::new();
     };
-    if !live.run_settings().atomic {
+    if !applies(live) {
         // The run has one value of each variable, so no group may keep one that has failed.
         let is_shared = last.refresh == Some(Refresh::Variables);
         return if is_shared { last.groups.keys().collect_tree() } else { BTreeSet::new() };

@@ -7,7 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{BootEdit, Outcome, Rollback, Scope, outcome::Progress, rename, values};
+use super::{BootEdit, Outcome, Rollback, Scope, atomic, outcome::Progress, rename, values};
 use crate::{
     desired::{
         ClusterShape, RunNodeGroupSpec,
@@ -76,6 +76,7 @@ impl Deploy<'_> {
             parent_commit: self.note.ancestors.get(1).cloned(),
             refresh: self.refresh,
             reshapes: self.reshapes,
+            is_atomic: Some(new.is_atomic()),
             ..Release::default()
         }
     }
@@ -208,7 +209,7 @@ fn reached(progress: &Progress<'_>, group: &GroupId) -> Outcome {
     // A superseded release stands or falls with the one that has replaced it.
     let is_open = progress.observed.result_of(release).is_none()
         || releases.baseline().is_some_and(|kept| kept.release < release.number);
-    if whole == Outcome::Deployed || (is_open && progress.live.run_settings().atomic) {
+    if whole == Outcome::Deployed || (is_open && atomic::applies(progress.live)) {
         return whole;
     }
     progress.of_group(group)

@@ -73,8 +73,7 @@ impl Stage {
         let open_baseline = releases.baseline().map(|kept| kept.release);
         let is_atomic = is_deploy
             && (open_baseline.is_some() || !live.same_content(target))
-            && target.run_settings().atomic
-            && target.origin().started_by_dev.is_none()
+            && target.is_atomic()
             && has_served(observed, live);
         if (is_atomic || matches!(stage.course, Course::Return(_)))
             && let Ok(interim) = pending::interim(live, target, is_room_limited)

@@ -416,6 +416,7 @@ impl ConfigFile {
         if let (Purpose::Apply(_), Some(live), Some(file)) =
             (self.purpose, self.applied(), self.shape_to_apply())
         {
+            notes.extend(upgrade_notes(live, &file, self.resolved.as_ref()));
             notes.extend(reused_note(global, &self.inputs));
             notes.extend(unset_note(live, &self.inputs));
             notes.extend(kept_edits_note(live, &file));
@@ -489,6 +490,33 @@ fn reuse(inputs: &mut Inputs, last: Inputs, purpose: Purpose) {
     if inputs.env_files.is_empty() {
         inputs.env_files = last.env_files;
     }
+}
+
+/// Names the rules that are new to a run whose last release was made before version 0.2.0.
+fn upgrade_notes(
+    live: &ClusterShape,
+    file: &ClusterShape,
+    resolved: Option<&Resolved>,
+) -> Vec<String> {
+    let last = live.origin().releases.list.iter().rfind(|release| release.is_plain_deploy());
+    if last.is_none_or(|release| release.is_atomic.is_some()) {
+        return Vec::new();
+    }
+
+    let mut rules = vec![
+        "`rollback` also restores groups, routes and schedules",
+        "`up` refuses an older commit, and the secrets of another run",
+        "--env-file wins over `boot.env_file`",
+    ];
+    if file.is_atomic() {
+        rules.push(
+            "if one group fails, its whole release goes back, unless `deploy.atomic = false`",
+        );
+    }
+    if resolved.is_some_and(|resolved| resolved.driver.host.is_some()) {
+        rules.push("only `levelhead env` changes the run's variables");
+    }
+    rules.into_iter().map(|rule| format!("note: since 0.2.0, {rule}")).collect()
 }
 
 fn reused_note(global: &Global, inputs: &Inputs) -> Option<String> {

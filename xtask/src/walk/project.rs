@@ -131,7 +131,7 @@ impl Project {
             absent: BTreeSet::from([Role::Sweep]),
             edits: BTreeMap::new(),
             has_canary: false,
-            is_atomic: false,
+            is_atomic: true,
             has_env_on_server: false,
             trials: 0,
             waits_for_up: false,
@@ -209,7 +209,7 @@ impl Project {
              uuid = '{uuid}'
              env_file = '.env'
              {confirm}
-             deploy.atomic = {atomic}
+             {atomic}
              {env}
              {machines}
              [template.base]
@@ -224,7 +224,7 @@ impl Project {
              boot.env.WALK_DB = '{{service:db}}'",
             uuid = self.uuid,
             confirm = if self.waits_for_up { "confirm = 'manual'" } else { "" },
-            atomic = self.is_atomic,
+            atomic = if self.is_atomic { "" } else { "deploy.atomic = false" },
             env = if self.has_env_on_server { "deploy.env = 'server'" } else { "" },
             machines = machines.tables(),
             provider = machines.provider(),

@@ -46,7 +46,7 @@ pub(super) enum Promise {
     TrialsRunOnce,
     /// A deploy that fails takes no login from the old code.
     KeepsLogin,
-    /// With `atomic`, a deploy that fails leaves the routes and the groups as they were.
+    /// Unless `atomic` is off, a deploy that fails leaves the routes and the groups as they were.
     Restores,
     /// A second deploy lets the migration of the first one finish.
     TakesTurns,

@@ -15,9 +15,13 @@ use crate::{rig, shell::Shell};
 /// The walks of CI. Their results do not depend on timing.
 const FIXED: [(&str, Place, &str); 7] = [
     ("rollback", Place::Local, "bad:web kill:web deploy rollback kill-driver reboot"),
-    ("migration", Place::Local, "bad:migrate run:tick rename:web down deploy rollback"),
-    ("atomic", Place::Local, "toggle-atomic bad:migrate again race:slow-migrate:1500"),
-    ("routes", Place::Local, "toggle-atomic edit:login:same:none edit:open:rename-worker:web"),
+    (
+        "migration",
+        Place::Local,
+        "toggle-atomic bad:migrate run:tick rename:web down deploy rollback",
+    ),
+    ("atomic", Place::Local, "bad:migrate again race:slow-migrate:1500"),
+    ("routes", Place::Local, "edit:login:same:none edit:open:rename-worker:web"),
     ("numbers", Place::Local, "tune:web tune:worker rollback sweep:2 stop:web deploy"),
     ("secrets", Place::Hosts, "bad:web kill:web reboot bad:setup from:ci"),
     // The scheduled job is created on a host that is cut off, and must leave no tunnel there.

@@ -20,7 +20,7 @@ const PATTERNS: &[(usize, &str)] = &[
     (10, "detach:none|slow-migrate|slow-web|deaf-web|web|late-web|late-worker"),
     (12, "interrupt:ctrl-c|kill|kill-driver:none|none|web|migrate|slow-setup:..1000|..4000"),
     (8, "race:none|slow-setup|slow-migrate|migrate|web:..2000"),
-    (20, "toggle-atomic"),
+    (5, "toggle-atomic"),
     (6, "tune:web|worker"),
     (4, "sweep:1|2|3"),
     (8, "edit:open|login|login:same:none"),
@@ -94,7 +94,7 @@ pub(super) enum Action {
     Interrupt { how: Interruption, fault: Fault, millis: u64 },
     /// Start a deploy, and after some milliseconds deploy good code from a second client
     Race { fault: Fault, millis: u64 },
-    /// Turn `deploy.atomic` on or off for the next deploy
+    /// Turn `deploy.atomic` off or on again for the next deploy
     ToggleAtomic,
     /// Set `deploy.env = "server"` for all further deploys; only on hosts
     EnvOnServer,

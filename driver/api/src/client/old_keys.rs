@@ -292,7 +292,7 @@ mod tests {
     fn a_file_needs_the_release_of_its_newest_key() {
         assert_eq!(newest(|_, _| {}), None);
         assert_eq!(newest(|own, _| own.canary = Some(1)).unwrap(), "0.1.2 `canary` of group `web`");
-        assert_eq!(newest(|_, run| run.atomic = true).unwrap(), "0.1.3 `deploy.atomic`");
+        assert_eq!(newest(|_, run| run.atomic_off = true).unwrap(), "0.1.3 `deploy.atomic`");
 
         let judged = newest(|own, _| {
             own.max_errors = Some(Percent::from_hundredths(500));

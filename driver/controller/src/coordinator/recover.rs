@@ -29,7 +29,7 @@ use reconciler_core::{
 use super::state::Controller;
 
 impl Controller {
-    /// With `atomic`, adds the other groups of a release that has failed to the `failed` updates.
+    /// Adds the other groups of a release that has failed to the `failed` updates.
     pub(super) fn add_atomic_failures(&self, failed: &mut Vec<(GroupId, Redacted)>) {
         let updated = failed.first().map(|(group, _)| group);
         let Some(cause) = updated.or_else(|| failed_release(&self.cluster, self.shape())) else {
@@ -38,19 +38,22 @@ impl Controller {
         let why =
             Redacted::new(&format!("it was deployed together with `{cause}`, which has failed"));
         let cause = cause.clone();
+        let nodes = self.cluster.group(&cause).into_iter().flat_map(|seen| seen.records());
+        let held = nodes.filter_map(|node| node.hold.as_ref()).map(|hold| hold.text.clone()).next();
+        let own = held.unwrap_or_else(|| Redacted::new("it did not become ready"));
+
         for kept in going_back_together(&self.cluster, self.shape()) {
             if failed.iter().all(|(group, _)| *group != kept.group) {
-                failed.push((kept.group.clone(), why.clone()));
+                let reason = if kept.group == cause { &own } else { &why };
+                failed.push((kept.group.clone(), reason.clone()));
             }
         }
+
         // A job stays on hold and so reports itself. A new group is removed with its hold.
         let is_reported =
             failed.iter().any(|(group, _)| *group == cause || runs_at_deploy(self.shape(), &cause));
         if !is_reported && self.shape().origin().releases.baseline().is_some() {
-            let nodes = self.cluster.group(&cause).into_iter().flat_map(|seen| seen.records());
-            let text =
-                nodes.filter_map(|node| node.hold.as_ref()).map(|hold| hold.text.clone()).next();
-            failed.push((cause, text.unwrap_or_else(|| Redacted::new("it did not become ready"))));
+            failed.push((cause, own));
         }
     }
 

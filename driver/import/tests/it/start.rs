@@ -36,7 +36,7 @@ fn a_procfile_runs_from_its_source_on_every_host() {
             "{ name = \"web2\", address = \"me@a.test:2222\" }",
             "[driver]\nhost = \"web1\"",
             "[ingress]\nhosts = [\"web1\", \"web2\"]",
-            "[deploy]\natomic = true\nenv = \"server\"\nkeep_databases = true",
+            "[deploy]\nenv = \"server\"\nkeep_databases = true",
             "[template.app]\nprovider = \"servers\"\nboot.source = \".\"",
             "extends = \"app\"\ncount = 2",
             ".venv/bin/pip install -r requirements.txt",

@@ -36,7 +36,7 @@ pub fn read(
         .map(|(name, _)| name.clone())
         .collect_tree();
     let deploy = root.sub("deploy", &keys::DEPLOY, out);
-    settings.atomic = deploy.flag("atomic", out);
+    settings.atomic_off = deploy.raw("atomic").is_some() && !deploy.flag("atomic", out);
     deploy.flag("strict", out);
     if deploy.raw("keep_databases").is_some() && !deploy.flag("keep_databases", out) {
         let message = "`keep_databases = false` is no longer a choice";

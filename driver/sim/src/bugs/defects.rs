@@ -119,7 +119,7 @@ defects! {
     ResultsForgotten => "results-final",
     /// A new driver takes the secrets of an unfinished deploy as the current ones.
     SecretsPromoted => "secrets-belong",
-    /// The file's `deploy.atomic` is not read.
+    /// A file without `deploy.atomic` rolls back only the group that has failed.
     AtomicIgnored => "atomic-goes-back",
     /// A new driver has lost the shape from before the open release.
     BaselineForgotten => "atomic-restores-all",

@@ -176,7 +176,7 @@ fn good_release_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     };
     let name = &served.group;
-    let mut bound = before.groups().filter(|group| setup.atomic || group.group == *name);
+    let mut bound = before.groups().filter(|group| !setup.atomic_off || group.group == *name);
     if bound.any(|group| has_reason_to_fail(sim, group)) {
         return Ok(());
     }

@@ -258,7 +258,7 @@ fn quiet_site(plot: &mut Plot) {
     plot.add_group(Group { after: Some((DB.to_owned(), GateCondition::Started)), ..web });
     plot.setup.host_nodes = Some(3);
     plot.setup.site = Some(WEB.to_owned());
-    plot.setup.atomic = plot.rng.one_in(2);
+    plot.setup.atomic_off = plot.rng.one_in(4);
     plot.setup.edits = Some(plot.rng.below(1_000_000));
     plot.setup.visitors = Some(Visitors {
         per_second: 9,
@@ -415,7 +415,6 @@ fn atomic_release(plot: &mut Plot) {
     plot.add_group(db);
     let web = plot.service(WEB, "strict");
     plot.add_group(Group { after: Some((DB.to_owned(), GateCondition::Started)), ..web });
-    plot.setup.atomic = true;
     plot.setup.secrets = true;
     plot.setup.shipped = Some(WEB.to_owned());
     plot.wait(20..25).input(Input::Takeover(20_000));
@@ -432,7 +431,6 @@ fn edited_site(plot: &mut Plot) {
     plot.add_group(Group { surge: 1, ..web });
     plot.setup.host_nodes = Some(3);
     plot.setup.site = Some(WEB.to_owned());
-    plot.setup.atomic = true;
     plot.setup.edits = Some(plot.rng.below(1_000_000));
     plot.setup.visitors = Some(Visitors {
         per_second: 80,
@@ -452,7 +450,7 @@ fn moved_site(plot: &mut Plot) {
     plot.setup.host_nodes = Some(3);
     plot.setup.site = Some(WEB.to_owned());
     plot.setup.cluster = Some("strict".to_owned());
-    plot.setup.atomic = plot.rng.one_in(2);
+    plot.setup.atomic_off = plot.rng.one_in(4);
     let db = plot.service(DB, "strict");
     plot.add_group(Group { count: 1, surge: 0, ..db });
     plot.setup.writer = Some(DB.to_owned());

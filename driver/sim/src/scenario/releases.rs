@@ -28,7 +28,7 @@ pub(super) fn series(seed: u64) -> Script {
         probed: false,
     });
     let setup = Setup {
-        atomic: rng.one_in(2),
+        atomic_off: rng.one_in(4),
         secrets: rng.one_in(2),
         crashing: Some(CRASHING),
         ..Setup::default()

@@ -84,8 +84,8 @@ pub struct Setup {
     pub shipped: Option<String>,
     /// The nodes of `shipped` have a database at this revision.
     pub database: Option<u32>,
-    /// Sets `deploy.atomic`.
-    pub atomic: bool,
+    /// Sets `deploy.atomic = false`.
+    pub atomic_off: bool,
     /// A revision, or a value of the run's variable, with which a workload exits at once. With this,
     /// nothing else may make a node fail.
     pub crashing: Option<u32>,

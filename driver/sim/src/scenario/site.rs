@@ -20,7 +20,7 @@ pub(super) fn add(
     if !setup.supply && rng.one_in(4) {
         setup.shipped = Some(rng.pick(groups).name.clone());
     }
-    setup.atomic = rng.one_in(3);
+    setup.atomic_off = rng.one_in(4);
     setup.secrets = rng.one_in(2);
     setup.backups_stop = setup.backups && setup.secrets;
     setup.busy_writer = setup.backups && !setup.backups_stop;

@@ -238,8 +238,8 @@ impl ConfigFile {
             let window = format!("{{ at = '{hour}:{minute:02}', length = '{length}m' }}");
             format!("maintenance = {{ timezone = 'UTC', window = [{window}] }}")
         }));
-        if self.setup.atomic && self.defect != Some(Defect::AtomicIgnored) {
-            lines.push("deploy.atomic = true".to_owned());
+        if self.setup.atomic_off || self.defect == Some(Defect::AtomicIgnored) {
+            lines.push("deploy.atomic = false".to_owned());
         }
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
         lines.extend(self.declared().map(|(group, revision)| self.group_text(group, *revision)));

@@ -113,7 +113,7 @@ fn a_fix_follows_a_rollback_while_a_host_is_dead() {
 fn an_atomic_release_goes_back_as_a_whole() {
     let deploy = ["web", "api"].map(|group| json!([20, {"revise": [group, 1]}]));
     let steps = deploy.into_iter().chain(failures(25..32)).collect();
-    let mut script = script(&json!({}), &json!({"atomic": true}), &steps);
+    let mut script = script(&json!({}), &json!({}), &steps);
     let mut api = script.scenario.groups[0].clone();
     api.name = "api".to_owned();
     script.scenario.groups.push(api);
@@ -130,7 +130,7 @@ fn a_gateway_without_ssh_keeps_its_last_node() {
 /// A release with the random edits of `seed` fails, and its driver crashes meanwhile.
 fn failed_edits(seed: u64, is_atomic: bool) -> Script {
     let visitors = json!({"per-second": 80, "broken": 1});
-    let setup = json!({"host-nodes": 3, "site": "web", "atomic": is_atomic, "edits": seed, "visitors": visitors});
+    let setup = json!({"host-nodes": 3, "site": "web", "atomic-off": !is_atomic, "edits": seed, "visitors": visitors});
     let steps = json!([[30, {"revise": ["web", 1]}], [36, crash()]]);
     script(&json!({"provider": "own", "surge": 1}), &setup, &steps)
 }

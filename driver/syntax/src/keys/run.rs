@@ -183,8 +183,8 @@ tables! {
     }
 
     DEPLOY("[deploy]") {
-        /// Undoes the whole release if one of its groups fails. Default: false.
-        #[sample(Invisible, "deploy.atomic = true")]
+        /// Undoes the whole release if one of its groups fails. Default: true, except in `dev`.
+        #[sample(Invisible, "deploy.atomic = false")]
         atomic("0.1.3", Plain, Operation): Flag,
         /// Has no effect, and cannot be false.
         strict("0.1.4", Client, Operation): Flag,

@@ -300,7 +300,7 @@ fn run_does_not_wait_for_a_migration_on_hold() {
 
 #[test]
 fn all_groups_of_an_atomic_release_go_back() {
-    let project = Project::deployed("deploy.atomic = true", "");
+    let project = Project::deployed("", "");
     for (version, role) in [(2, "web"), (3, "migrate")] {
         project.put(&format!("fail-{role}-{version}"), "");
         project.up(72, version);
@@ -314,7 +314,7 @@ fn all_groups_of_an_atomic_release_go_back() {
 
 #[test]
 fn groups_go_back_with_a_failed_release_and_with_a_rollback() {
-    let project = Project::deployed("deploy.atomic = true", "");
+    let project = Project::deployed("", "");
     let world = &project.0;
     let file = project.read("cluster.toml").replace("[group.worker]", "[group.mailer]");
     project.put("cluster.toml", &file);
@@ -337,7 +337,7 @@ fn groups_go_back_with_a_failed_release_and_with_a_rollback() {
 
 #[test]
 fn rejecting_the_canary_of_one_group_undoes_an_atomic_release() {
-    let project = Project::deployed("deploy.atomic = true", "");
+    let project = Project::deployed("", "");
     let keys = "[group.web]\ncount = 2\npolicy.update.canary = 1";
     project.put("cluster.toml", &project.read("cluster.toml").replace("[group.web]", keys));
     project.up(0, 1);
@@ -451,7 +451,7 @@ fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
 
 #[test]
 fn a_deploy_fits_a_screen_and_the_one_step_after_a_failed_migration_works() {
-    let project = Project::deployed("deploy.atomic = true", "");
+    let project = Project::deployed("", "");
     let world = &project.0;
     let talks = APP.replace("\ncase $1", "\necho \"$1 of $v speaks\"\ncase $1");
     project.put("app/app.sh", &talks);

@@ -235,6 +235,7 @@ fn mistakes_in_source_and_build_are_explained() {
 #[test]
 fn a_rollback_after_a_failed_migration_frees_the_groups_that_wait_for_it() {
     let mut world = project();
+    world.write_raw(&(read(&world, "cluster.toml") + "\n[deploy]\natomic = false"));
     world.expect(0, &["up", "--yes"]);
     world.drive();
     put(&world, "app/node.sh", &format!("[ $LEVELHEAD_SLOT != migrate-0 ] || exit 3\n{NODE}"));
@@ -257,7 +258,7 @@ fn a_rollback_after_a_failed_migration_frees_the_groups_that_wait_for_it() {
 fn a_rollback_of_the_rest_of_a_failed_release_converges() {
     let world = project();
     let worker = "\n[group.worker]\nboot = { source = 'app', command = 'sleep 600', settle = '50ms' }\n\
-                  policy.update.observation = '0s'";
+                  policy.update.observation = '0s'\n[deploy]\natomic = false";
     world.write_raw(&(read(&world, "cluster.toml") + worker));
     world.expect(0, &["up", "--yes"]);
     put(&world, "app/node.sh", "[ $LEVELHEAD_SLOT = migrate-0 ]");

@@ -273,7 +273,6 @@ fn a_shared_volume_and_a_caller_follow_the_release() {
     world.write_raw(&format!(
         "run = 'it'
         uuid = '{}'
-        deploy.atomic = true
         network.inner = {{}}
         volume.static = {{ access = 'shared', files_from = 'app' }}
         [template.both]

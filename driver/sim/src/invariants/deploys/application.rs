@@ -54,7 +54,7 @@ fn observable(shape: &ClusterShape) -> Parts {
 
 fn atomic_restores_all(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     // In other scripts a person scales and stops groups meanwhile, which no rollback undoes.
-    if !sim.setup().is_some_and(|setup| setup.atomic && setup.edits.is_some()) {
+    if !sim.setup().is_some_and(|setup| !setup.atomic_off && setup.edits.is_some()) {
         return Ok(());
     }
     let Some(row) = sim.disk.shape() else { return Ok(()) };

@@ -57,7 +57,7 @@ pub(crate) const INVARIANTS: [Invariant; 7] = [
     invariant(
         "atomic-goes-back",
         "releases",
-        "with `atomic`, the driver rolls back all services of a release together",
+        "unless `atomic` is off, the driver rolls back all services of a release together",
         atomic_goes_back,
     ),
     invariant(
@@ -271,7 +271,7 @@ fn atomic_goes_back(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some((old, new)) = shapes(event) else { return Ok(()) };
     let list = &new.origin().releases.list;
     let [.., good, failed, rollback] = &**list else { return Ok(()) };
-    let is_due = sim.setup().is_some_and(|setup| setup.atomic)
+    let is_due = sim.setup().is_some_and(|setup| !setup.atomic_off)
         && list.len() > old.origin().releases.list.len()
         && result_of(sim, good) == Some(Outcome::Deployed)
         && failed.kind == Kind::Deploy

@@ -28,7 +28,7 @@
 {"at":191640,"input":{"exit":["train-0",1]}}
 {"at":238725,"input":{"exit":["train-0",0]}}
 {"at":285385,"input":{"revise":["train",1]}}
-{"setup":{"host-nodes":2,"replace-after":null,"standing-orders":false,"overflow":["web"],"east":["db"],"fixed-port":[],"writer":null,"autoscale":null,"training":["rented",1],"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":216,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":"db","assets":null,"visitors":{"per-second":0,"broken":1,"late":false,"seed":217255},"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic":true,"cluster":null,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":null,"observation":null,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
+{"setup":{"host-nodes":2,"replace-after":null,"standing-orders":false,"overflow":["web"],"east":["db"],"fixed-port":[],"writer":null,"autoscale":null,"training":["rented",1],"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":216,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":"db","assets":null,"visitors":{"per-second":0,"broken":1,"late":false,"seed":217255},"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"cluster":null,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":null,"observation":null,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
 {"action":[0,{"authority-refuses":13407}]}
 {"action":[537,{"command":{"migrate":["db","own"]}}]}
 {"action":[2445,{"host-down":"a"}]}

@@ -25,7 +25,7 @@
 {"at":259999,"input":{"crash":["after-commit",35023]}}
 {"at":290654,"input":{"exit":["cron-0",0]}}
 {"at":293718,"input":{"exit":["cron-0",0]}}
-{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":true,"overflow":[],"east":[],"fixed-port":[],"writer":"web","autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":[1,71],"window":null,"supply":false,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic":true,"secrets":true,"schedule":{"every":10,"replaces":true,"time-limit":null,"waits":false},"canary":null,"keeps-files":null,"stop-after":null}}
+{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":true,"overflow":[],"east":[],"fixed-port":[],"writer":"web","autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":[1,71],"window":null,"supply":false,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"secrets":true,"schedule":{"every":10,"replaces":true,"time-limit":null,"waits":false},"canary":null,"keeps-files":null,"stop-after":null}}
 {"action":[1394,{"host-down":"a"}]}
 {"action":[20112,{"host-down":"b"}]}
 {"action":[30847,{"host-up":"a"}]}

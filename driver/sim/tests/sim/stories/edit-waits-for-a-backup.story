@@ -9,7 +9,7 @@
 {"at":467952,"input":"blind-look"}
 {"at":489566,"input":{"crash":["now",1000]}}
 {"at":550421,"input":"blind-look"}
-{"setup":{"host-nodes":2,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":"db","autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":true,"backups-stop":true,"unfit-host":"c","shipped":null,"atomic":false,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":null}}
+{"setup":{"host-nodes":2,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":"db","autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":true,"backups-stop":true,"unfit-host":"c","shipped":null,"atomic-off":true,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":null}}
 {"action":[55258,{"command":{"move-volume":"b"}}]}
 {"action":[100352,{"command":{"move-volume":"b"}}]}
 {"action":[153630,{"command":{"move-volume":"a"}}]}

@@ -23,7 +23,7 @@
 {"at":160028,"input":{"crash":["now",16165]}}
 {"at":167653,"input":{"foreign":["zip",0]}}
 {"at":172588,"input":{"crash":["after-commit",12037]}}
-{"setup":{"host-nodes":1,"replace-after":15,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":"web","autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":["web",234],"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":"db","atomic":true,"cluster":null,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":["web",1],"observation":6,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
+{"setup":{"host-nodes":1,"replace-after":15,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":"web","autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":["web",234],"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":"db","cluster":null,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":["web",1],"observation":6,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
 {"action":[30316,{"host-down":"c"}]}
 {"action":[32552,{"command":{"restore":3}}]}
 {"action":[33836,{"host-up":"c"}]}

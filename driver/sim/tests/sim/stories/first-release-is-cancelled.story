@@ -32,7 +32,7 @@
 {"at":267092,"input":{"exit":["cron-0",1]}}
 {"at":270279,"input":{"revise":["train",2]}}
 {"at":285897,"input":{"revise":["train",2]}}
-{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":true,"overflow":[],"east":[],"fixed-port":[],"writer":"web","autoscale":null,"training":["rented",3],"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":true,"backups-stop":true,"unfit-host":null,"shipped":"web","atomic":false,"edits":null,"secrets":true,"schedule":{"every":10,"replaces":true,"time-limit":16,"waits":false},"canary":null,"keeps-files":null,"stop-after":null}}
+{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":true,"overflow":[],"east":[],"fixed-port":[],"writer":"web","autoscale":null,"training":["rented",3],"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":true,"backups-stop":true,"unfit-host":null,"shipped":"web","atomic-off":true,"edits":null,"secrets":true,"schedule":{"every":10,"replaces":true,"time-limit":16,"waits":false},"canary":null,"keeps-files":null,"stop-after":null}}
 {"action":[47068,{"command":{"restore":1}}]}
 {"action":[70268,{"command":{"migrate":["db","rented"]}}]}
 {"action":[95055,{"command":{"migrate":["web","own"]}}]}

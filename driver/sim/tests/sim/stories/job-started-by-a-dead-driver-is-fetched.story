@@ -34,7 +34,7 @@
 {"at":211239,"input":{"scale":["train",1]}}
 {"at":261223,"input":{"exit":["train-0",1]}}
 {"at":266647,"input":{"crash":["now",58036]}}
-{"setup":{"host-nodes":3,"replace-after":11,"standing-orders":true,"overflow":[],"east":["web"],"fixed-port":["zip"],"writer":null,"autoscale":null,"training":["rented",2],"at-once":null,"release-after":40,"idle-limit":null,"max-per-hour":null,"max-total":4,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":"web","visitors":{"per-second":1,"broken":null,"seed":703761},"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic":true,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":120}}
+{"setup":{"host-nodes":3,"replace-after":11,"standing-orders":true,"overflow":[],"east":["web"],"fixed-port":["zip"],"writer":null,"autoscale":null,"training":["rented",2],"at-once":null,"release-after":40,"idle-limit":null,"max-per-hour":null,"max-total":4,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":"web","visitors":{"per-second":1,"broken":null,"seed":703761},"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":120}}
 {"action":[0,{"authority-refuses":192210}]}
 {"action":[0,{"authority-defers":193964}]}
 {"action":[46386,{"command":{"migrate":["db","rented"]}}]}

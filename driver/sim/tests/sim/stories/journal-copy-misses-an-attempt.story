@@ -6,7 +6,7 @@
 {"at":91052,"input":{"crash":["now",1]}}
 {"at":93364,"input":{"crash":["now",4169]}}
 {"at":107476,"input":"blind-look"}
-{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic":false,"edits":null,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":null}}
+{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic-off":true,"edits":null,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":null}}
 {"action":[54480,"copy-journal"]}
 {"action":[89281,"lose-server"]}
 {"expect":"is no longer an orphan"}

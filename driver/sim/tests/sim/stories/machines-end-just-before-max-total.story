@@ -36,7 +36,7 @@
 {"at":260805,"input":{"revise":["cron",0]}}
 {"at":284651,"input":{"exit":["cron-0",0]}}
 {"at":299818,"input":{"exit":["cron-0",1]}}
-{"setup":{"host-nodes":2,"replace-after":null,"standing-orders":true,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":6,"ttl":null,"restart-budget":null,"window":[3,2],"supply":true,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic":false,"secrets":true,"schedule":{"every":20,"replaces":false,"time-limit":24,"waits":false},"canary":null,"keeps-files":null,"stop-after":120}}
+{"setup":{"host-nodes":2,"replace-after":null,"standing-orders":true,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":6,"ttl":null,"restart-budget":null,"window":[3,2],"supply":true,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic-off":true,"secrets":true,"schedule":{"every":20,"replaces":false,"time-limit":24,"waits":false},"canary":null,"keeps-files":null,"stop-after":120}}
 {"action":[7480,{"command":"clear-expiry"}]}
 {"action":[16549,{"command":{"run":"cron"}}]}
 {"action":[23778,{"machines-fail":["limit",165733]}]}

@@ -19,7 +19,7 @@
 {"at":141855,"input":{"exit":["web-0",1]}}
 {"at":143788,"input":{"slow-disk":4000}}
 {"at":145829,"input":{"crash":["now",1]}}
-{"setup":{"host-nodes":4,"replace-after":45,"standing-orders":false,"overflow":["zip"],"east":[],"fixed-port":["db"],"writer":null,"autoscale":null,"training":null,"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":108,"max-total":2,"ttl":["zip",91],"restart-budget":null,"window":null,"supply":false,"site":"db","assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":"web","database":3,"atomic":false,"crashing":null,"cluster":null,"bare-pods":false,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":null,"observation":null,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
+{"setup":{"host-nodes":4,"replace-after":45,"standing-orders":false,"overflow":["zip"],"east":[],"fixed-port":["db"],"writer":null,"autoscale":null,"training":null,"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":108,"max-total":2,"ttl":["zip",91],"restart-budget":null,"window":null,"supply":false,"site":"db","assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":"web","database":3,"atomic-off":true,"crashing":null,"cluster":null,"bare-pods":false,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":null,"observation":null,"keeps-files":null,"stop-after":null,"cannot-stop":false}}
 {"action":[4102,{"command":{"migrate":["zip","strict"]}}]}
 {"action":[13018,{"host-down":"c"}]}
 {"action":[22060,{"command":{"restore":2}}]}

@@ -2,7 +2,7 @@
 {"at":37189,"input":{"revise":["db",1]}}
 {"at":88130,"input":{"revise":["db",2]}}
 {"at":93878,"input":{"revise":["db",1]}}
-{"setup":{"host-nodes":null,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":"db","autoscale":null,"training":["rented",2],"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":108,"max-total":null,"ttl":["train",52],"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":true,"backups-stop":false,"unfit-host":null,"shipped":null,"database":null,"atomic":false,"crashing":null,"cluster":null,"bare-pods":false,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":["db",1],"observation":null,"keeps-files":null,"stop-after":60,"cannot-stop":false}}
+{"setup":{"host-nodes":null,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":"db","autoscale":null,"training":["rented",2],"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":108,"max-total":null,"ttl":["train",52],"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":true,"backups-stop":false,"unfit-host":null,"shipped":null,"database":null,"atomic-off":true,"crashing":null,"cluster":null,"bare-pods":false,"caller":null,"edits":null,"secrets":false,"schedule":null,"canary":["db",1],"observation":null,"keeps-files":null,"stop-after":60,"cannot-stop":false}}
 {"action":[106406,{"command":{"rolling-restart":"db"}}]}
 {"action":[222810,{"command":{"restore":null}}]}
 {"expect":"release 3 by the config file: superseded"}

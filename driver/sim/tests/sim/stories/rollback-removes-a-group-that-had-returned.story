@@ -1,5 +1,5 @@
 {"story":1,"seed":1799136893869091,"bug":null,"groups":[{"name":"worker","count":1,"provider":"strict","kind":"service","surge":0,"after":null},{"name":"mailer","count":1,"provider":"strict","kind":"service","surge":1,"after":null}]}
-{"setup":{"atomic":true,"crashing":99,"secrets":true}}
+{"setup":{"crashing":99,"secrets":true}}
 {"action":[345000,{"edit":["mailer",null]}]}
 {"action":[345000,{"command":"up"}]}
 {"action":[390000,{"edit":["worker",9]}]}

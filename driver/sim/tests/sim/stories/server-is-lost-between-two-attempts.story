@@ -7,6 +7,6 @@
 {"at":61977,"input":{"quit":1187}}
 {"at":64438,"input":{"crash":["after-commit",1]}}
 {"at":78579,"input":"blind-look"}
-{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic":false,"edits":null,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":null}}
+{"setup":{"host-nodes":3,"replace-after":null,"standing-orders":false,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"atomic-off":true,"edits":null,"secrets":false,"schedule":null,"canary":null,"keeps-files":null,"stop-after":null}}
 {"action":[63609,"lose-server"]}
 {"expect":"change 1 by somebody"}

@@ -4,7 +4,7 @@
 {"at":11582,"input":{"crash":["during-effect",954]}}
 {"at":21496,"input":{"revise":["db",1]}}
 {"at":86643,"input":{"exit":["web-0",1]}}
-{"setup":{"host-nodes":5,"replace-after":null,"standing-orders":true,"overflow":[],"east":["db","web"],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"database":null,"atomic":true,"crashing":null,"cluster":null,"caller":null,"edits":null,"secrets":true,"schedule":null,"canary":["db",1],"observation":null,"keeps-files":"web","stop-after":null,"cannot-stop":false}}
+{"setup":{"host-nodes":5,"replace-after":null,"standing-orders":true,"overflow":[],"east":["db","web"],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"at-once":null,"matrix":false,"release-after":null,"idle-limit":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"site":null,"assets":null,"visitors":null,"backups":false,"backups-stop":false,"unfit-host":null,"shipped":null,"database":null,"crashing":null,"cluster":null,"caller":null,"edits":null,"secrets":true,"schedule":null,"canary":["db",1],"observation":null,"keeps-files":"web","stop-after":null,"cannot-stop":false}}
 {"action":[3301,{"command":{"set-variable":2}}]}
 {"action":[9733,{"command":{"set-variable":null}}]}
 {"action":[19333,{"host-down":"a"}]}

@@ -67,10 +67,10 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub ingress: Option<Ingress>,
-    /// True if all groups of a release go back when one of them fails.
+    /// True for `deploy.atomic = false`: only the group that fails goes back.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
-    pub atomic: bool,
+    pub atomic_off: bool,
     /// True if env files only seed the variables of a run on a server.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
@@ -93,7 +93,7 @@ impl RunSettings {
     pub fn keys(&self) -> Vec<(String, String)> {
         let Self {
             rented: _,
-            atomic,
+            atomic_off,
             env_on_server,
             supply,
             restart_budget,
@@ -125,7 +125,7 @@ impl RunSettings {
         keys.extend(restart_budget.iter().flat_map(RestartBudget::keys));
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
-        keys.extend(atomic.then(|| ("deploy.atomic".to_string(), "true".to_string())));
+        keys.extend(atomic_off.then(|| ("deploy.atomic".to_string(), "false".to_string())));
         keys.extend(env_on_server.then(|| ("deploy.env".to_string(), "\"server\"".to_string())));
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
@@ -146,7 +146,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     maintenance: None,
     notify: None,
     ingress: None,
-    atomic: false,
+    atomic_off: false,
     env_on_server: false,
     restart_budget: None,
     retention: Retention::DEFAULT,
@@ -158,6 +158,12 @@ impl ClusterShape {
     /// The settings of the whole run.
     pub fn run_settings(&self) -> &RunSettings {
         self.run_settings.as_deref().unwrap_or(DEFAULT)
+    }
+
+    /// True if all groups of a release go back when one of them fails. In `dev`, the others keep their edits.
+    #[doc(hidden)]
+    pub fn is_atomic(&self) -> bool {
+        !self.run_settings().atomic_off && self.origin().started_by_dev.is_none()
     }
 
     /// The requirements for the run's images.

@@ -53,7 +53,7 @@ fn tokens_and_certificates_get_only_their_own_grants() {
     world.write(
         &(group("web", 1, r#"["sleep", "3600"]"#)
             + &crash
-            + "\n[group.bad.policy.restart]\nwhen = 'never'"),
+            + "\n[group.bad.policy.restart]\nwhen = 'never'\n[deploy]\natomic = false"),
     );
     assert_ne!(run("up --yes").code, 0);
     for verb in ["events", "status --json", "explain bad-0"] {

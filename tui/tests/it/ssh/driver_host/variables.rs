@@ -236,7 +236,6 @@ fn a_group_that_a_rollback_brings_back_follows_env_set() {
 fn an_env_set_that_is_lost_with_a_failed_deploy_is_not_called_deployed() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = seeded(&rig, "");
-    ada.expect(0, "sed -i '1i deploy.atomic = true' cluster.toml");
     ada.expect(0, r#"sed -i 's/"1s"/"1h", progress_deadline = "2h"/' cluster.toml"#);
     ada.expect(0, "levelhead up -d --yes && levelhead env set MODE=other --yes --detach");
     ada.expect(72, "echo bad >app/version; levelhead up -d --yes");

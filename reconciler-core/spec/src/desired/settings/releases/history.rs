@@ -361,6 +361,9 @@ pub struct Release {
     /// True if it has changed the list of groups, a route or a schedule, and a rollback undoes that.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reshapes: bool,
+    /// True if its groups stand or fall together. Versions before 0.2.0 did not record that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_atomic: Option<bool>,
     /// The groups that were ready, and are restarted to find its new nodes. It needs them ready again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: Vec<GroupId>,

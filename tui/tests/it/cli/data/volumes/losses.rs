@@ -65,7 +65,7 @@ fn an_external_disk_that_is_not_mounted_is_lost() {
 fn an_atomic_release_that_fails_returns_to_the_volume_that_it_has_undeclared() {
     let file = |volume: &str, command: &str| {
         format!(
-            "[deploy]\natomic = true\n[volume.{volume}]\n{}[group.web]\ncount = 1\n\
+            "[volume.{volume}]\n{}[group.web]\ncount = 1\n\
              boot.command = '{command}'\n",
             idlers(1).replace("data", volume)
         )
