@@ -117,9 +117,8 @@ impl Site {
         !self.domains.is_empty()
     }
 
-    /// The tables of the provider, the driver, the ingress and the deploys.
+    /// The tables of the provider, the driver and the ingress.
     pub(super) fn tables(&self, packages: &BTreeSet<&str>, service_names: bool) -> Vec<Table> {
-        let deploy = Table::single("deploy");
         let Some(first) = self.first_host() else { return Vec::new() };
 
         let entry =
@@ -134,7 +133,6 @@ impl Site {
             let names = Value::list(self.hosts.iter().map(|(name, _)| name));
             tables.push(Table::single("ingress").with("hosts", names));
         }
-        tables.push(deploy.with("env", "server").with("keep_databases", true));
         tables
     }
 

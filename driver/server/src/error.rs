@@ -316,7 +316,7 @@ impl From<VariablesError> for Failure {
             VariablesError::Unfit(_) | VariablesError::InUse { .. } => {
                 Self { exit: Exit::Invalid, ..failure }.hint("give it a valid value, or first deploy a file that does not need it")
             }
-            VariablesError::NotInFiles(_) => failure.hint("restore `[driver] host`; copy them from `levelhead env export FILE` into your env file or `boot.env`, and `env unset` those in `boot.env`; then deploy without `deploy.env`, and repeat the move"),
+            VariablesError::NotInFiles(_) => failure.hint("with `[driver] host` restored, copy them from `levelhead env export FILE` into your env file or `boot.env`, and `env unset` those in `boot.env`; then repeat the move"),
         }
     }
 }

@@ -86,11 +86,7 @@ impl Site {
                 self.project.is_atomic ^= true;
                 Ok(())
             }
-            Action::EnvOnServer => {
-                self.project.has_env_on_server = true;
-                self.may_mix_secrets = true;
-                Ok(())
-            }
+            Action::EnvEdit => self.edit_env_file(),
             Action::Tune { role } => self.tune(role),
             Action::EnvSet => self.set_variable(),
             Action::EnvSetBad => self.set_bad_variable(),
@@ -294,12 +290,9 @@ impl Site {
             Promise::Ships.within(self.patience, || self.runs_only_working_copy())?;
             if self.project.fault(self.project.version) == Fault::None {
                 self.last_good = self.project.version;
-                if !self.project.has_env_on_server {
-                    self.deployed_secret = self.project.version;
-                }
             }
-            if self.project.has_env_on_server && !self.is_reseeding {
-                self.check_seeded_secret()?;
+            if self.machines.place == Place::Hosts {
+                Self::check_seeded_secret()?;
             }
         }
         Ok(ended)

@@ -81,9 +81,6 @@ impl Site {
             // The run's variables are lost with its server, and the env file seeds it again.
             self.unset_variable()?;
             self.earlier_value = Value::Unknown;
-            self.seeded_secret = None;
-            self.is_reseeding = true;
-            self.lost_servers += 1;
             self.oracle = Oracle::default();
         }
         let database = processes::first_node(Role::Db)?.map(|node| node.pid);
@@ -100,7 +97,6 @@ impl Site {
         Promise::KeepsServing.require(now == database, "the database has restarted")?;
         self.machines.install_spare()?;
         self.machines.has_spare = true;
-        self.is_reseeding = false;
         self.deploy_good(false)
     }
 }

@@ -13,7 +13,7 @@ use anyhow::Result;
 use clap::ValueEnum;
 
 use super::{
-    machines::Machines,
+    machines::{Machines, Place},
     oracle::{Content, Groups},
 };
 
@@ -85,6 +85,9 @@ pub(super) enum Route {
     Login,
 }
 
+/// The version whose secret a run on hosts keeps. The user's env file stays at it.
+pub(super) const SEEDED: Version = 1;
+
 pub(super) fn env_file(version: Version) -> String {
     format!("WALK_TOKEN={TOKEN_PREFIX}{version}\nSITE_PASSWORD=team:long-password\n")
 }
@@ -94,7 +97,6 @@ fn word(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
-#[expect(clippy::struct_excessive_bools, reason = "each is a separate key of the file")]
 pub(super) struct Project {
     pub(super) dir: PathBuf,
     uuid: String,
@@ -108,8 +110,6 @@ pub(super) struct Project {
     pub(super) edits: BTreeMap<Role, u32>,
     pub(super) has_canary: bool,
     pub(super) is_atomic: bool,
-    /// True with `deploy.env = "server"`.
-    pub(super) has_env_on_server: bool,
     /// The number of values in the `matrix`.
     pub(super) trials: u32,
     /// True if a driver must not apply the file when it is saved.
@@ -132,7 +132,6 @@ impl Project {
             edits: BTreeMap::new(),
             has_canary: false,
             is_atomic: true,
-            has_env_on_server: false,
             trials: 0,
             waits_for_up: false,
             route: Route::Absent,
@@ -201,7 +200,8 @@ impl Project {
         let release = format!("{} {}\n", self.version, word(&self.fault(self.version)));
         fs::write(checkout.join("app/release"), release)?;
         if checkout == self.dir {
-            fs::write(checkout.join("next.env"), env_file(self.version))?;
+            let secret = if machines.place == Place::Hosts { SEEDED } else { self.version };
+            fs::write(checkout.join("next.env"), env_file(secret))?;
             fs::rename(checkout.join("next.env"), checkout.join(".env"))?;
         }
         let mut tables = vec![format!(
@@ -210,7 +210,6 @@ impl Project {
              env_file = '.env'
              {confirm}
              {atomic}
-             {env}
              {machines}
              [template.base]
              provider = '{provider}'
@@ -225,7 +224,6 @@ impl Project {
             uuid = self.uuid,
             confirm = if self.waits_for_up { "confirm = 'manual'" } else { "" },
             atomic = if self.is_atomic { "" } else { "deploy.atomic = false" },
-            env = if self.has_env_on_server { "deploy.env = 'server'" } else { "" },
             machines = machines.tables(),
             provider = machines.provider(),
         )];

@@ -32,7 +32,7 @@ pub(super) enum Promise {
     Gated,
     /// No node of other code gets the secret of a deploy that has failed or was cancelled.
     SecretsBelong,
-    /// A checkout with an old, empty or missing env file neither undoes nor erases a value.
+    /// A checkout with an old, empty or missing env file changes no value, and an edit of one is refused.
     KeepsValues,
     /// The nodes have the value of the last `env set` that succeeded, until `rollback --env` undoes that.
     KeepsVariable,

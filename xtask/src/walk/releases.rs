@@ -8,7 +8,7 @@ use super::{
     client::Exit,
     oracle::Content,
     processes::{self, Node},
-    project::{Role, TRIALS_FILE},
+    project::{Role, SEEDED, TRIALS_FILE, env_file},
     promise::{Check, Promise},
     reports::{History, Status},
     site::Site,
@@ -99,15 +99,27 @@ impl Site {
         Ok(Check::that(others.is_empty(), format!("the run has {wanted:?}, but {others:?} run")))
     }
 
-    /// With `env = "server"`, the secret of the first such deploy stays, whatever the env file has later.
-    pub(super) fn check_seeded_secret(&mut self) -> Result<()> {
+    /// On hosts, the secret of the first deploy stays, whatever an env file has later.
+    pub(super) fn check_seeded_secret() -> Result<()> {
         for node in processes::nodes()? {
-            let Some(secret) = node.secret else { continue };
-            let seeded = *self.seeded_secret.get_or_insert(secret);
-            Promise::KeepsValues
-                .require(secret == seeded, format!("{node:?} has lost secret {seeded}"))?;
+            let is_kept = node.secret.is_none_or(|secret| secret == SEEDED);
+            Promise::KeepsValues.require(is_kept, format!("{node:?} has lost secret {SEEDED}"))?;
         }
         Ok(())
+    }
+
+    /// Runs `up` with another secret in the env file, which it cannot send. The next save undoes the edit.
+    pub(super) fn edit_env_file(&mut self) -> Result<()> {
+        if !self.is_at_rest()? {
+            return Ok(());
+        }
+        fs::write(self.project.dir.join(".env"), env_file(SEEDED + 1))?;
+        let ended = self.client.run(&format!("{} --yes {}", self.up_line(), self.timeout()))?;
+        self.save()?;
+
+        let is_refused =
+            ended.exit() == Exit::Refused && ended.text().contains("env set WALK_TOKEN");
+        Promise::KeepsValues.require(is_refused, ended)
     }
 
     /// Deploys a `matrix` with this many values. Only those that have never run may run.

@@ -23,7 +23,7 @@ const FIXED: [(&str, Place, &str); 7] = [
     ("atomic", Place::Local, "bad:migrate again race:slow-migrate:1500"),
     ("routes", Place::Local, "edit:login:same:none edit:open:rename-worker:web"),
     ("numbers", Place::Local, "tune:web tune:worker rollback sweep:2 stop:web deploy"),
-    ("secrets", Place::Hosts, "bad:web kill:web reboot bad:setup from:ci"),
+    ("secrets", Place::Hosts, "bad:web kill:web reboot bad:setup from:ci env-edit from:stale"),
     // The scheduled job is created on a host that is cut off, and must leave no tunnel there.
     ("partition", Place::Hosts, "partition reboot"),
 ];

@@ -17,7 +17,7 @@ use super::{
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Checkout {
-    /// A colleague's, whose env file is that of the first deploy.
+    /// A colleague's, whose env file has a secret for development.
     Stale,
     /// That of a CI job, which has no env file.
     Ci,
@@ -43,7 +43,6 @@ struct Appearance {
 impl Site {
     /// Deploys good code from a checkout that lacks the present secret.
     pub(super) fn deploy_from(&mut self, checkout: Checkout) -> Result<()> {
-        let oldest_allowed = self.deployed_secret;
         let dir = match checkout {
             Checkout::Stale => self.machines.dir.join("colleague"),
             Checkout::Ci | Checkout::Empty => {
@@ -52,27 +51,14 @@ impl Site {
         };
         fs::create_dir_all(&dir)?;
         match checkout {
-            Checkout::Stale => fs::write(dir.join(".env"), env_file(1))?,
+            Checkout::Stale => fs::write(dir.join(".env"), env_file(0))?,
             Checkout::Empty => fs::write(dir.join(".env"), "")?,
             Checkout::Ci => {}
         }
         let own = mem::replace(&mut self.client.checkout, dir);
         let deployed = self.deploy_good(false);
         self.client.checkout = own;
-        self.deployed_secret = oldest_allowed;
-        deployed?;
-
-        // Only `env = "server"` then protects the run from an old file. `up` warns of that.
-        if self.lost_servers > 0 && !self.project.has_env_on_server {
-            return Ok(());
-        }
-        for node in processes::nodes()? {
-            let is_stale =
-                node.version == Some(self.project.version) && node.secret < Some(oldest_allowed);
-            Promise::KeepsValues
-                .require(!is_stale, format!("{node:?} lacks secret {oldest_allowed}"))?;
-        }
-        Ok(())
+        deployed
     }
 
     pub(super) fn deploy_edit(

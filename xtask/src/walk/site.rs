@@ -22,7 +22,6 @@ use crate::shell::Shell;
 const ROWS: &str = "written after the first deploy\n";
 
 /// A deployed project, and what its user knows about it.
-#[expect(clippy::struct_excessive_bools, reason = "each is a separate fact")]
 pub(super) struct Site {
     pub(super) machines: Machines,
     pub(super) project: Project,
@@ -30,8 +29,6 @@ pub(super) struct Site {
     /// The timeout of each command, and of each wait for a condition.
     pub(super) patience: Duration,
     pub(super) last_good: Version,
-    /// The version whose secret the user's own checkout has last deployed with success.
-    pub(super) deployed_secret: Version,
     /// True after a `scale` or a `stop`. They outlast `up`, until `--reset`.
     pub(super) has_live_edits: bool,
     /// The versions that existed while the file had no migration, and so may run without theirs.
@@ -44,13 +41,6 @@ pub(super) struct Site {
     /// The value of `env set`, and the one that `rollback --env` returns to.
     pub(super) value: Value,
     pub(super) earlier_value: Value,
-    /// The version whose secret the run has kept since it has `deploy.env = "server"`.
-    pub(super) seeded_secret: Option<Version>,
-    /// True between the loss of the driver's server and the next new code. Only the nodes that have
-    /// survived have the lost secret.
-    pub(super) is_reseeding: bool,
-    /// The driver's servers that were lost, each with its record of the replaced secrets.
-    pub(super) lost_servers: u32,
     /// The changes that the last command suggested.
     pub(super) advice: Vec<Advice>,
 }
@@ -71,18 +61,14 @@ impl Site {
             client,
             patience,
             last_good: 0,
-            deployed_secret: 0,
             has_live_edits: false,
             ungated: BTreeSet::new(),
             advice: Vec::new(),
-            may_mix_secrets: false,
+            may_mix_secrets: place == Place::Hosts,
             failed: BTreeSet::new(),
             oracle: Oracle::default(),
             value: Value::Unset,
             earlier_value: Value::Unknown,
-            seeded_secret: None,
-            is_reseeding: false,
-            lost_servers: 0,
         })
     }
 
@@ -124,7 +110,7 @@ impl Site {
         Promise::Converges.within(self.patience, || self.runs_declared_slots())?;
         Promise::Ships.within(self.patience, || self.serves_working_copy())?;
         for node in processes::nodes()? {
-            let is_current = node.secret == node.version || self.project.has_env_on_server;
+            let is_current = node.secret == node.version || self.machines.place == Place::Hosts;
             Promise::Ships.require(is_current, format!("{node:?} has an old secret"))?;
         }
         self.check_invariants()

@@ -60,7 +60,7 @@ const PATTERNS_ON_HOSTS: &[(usize, &str)] = &[
     (8, "rewind:driver|spare"),
     (4, "readdress"),
     (20, "env-set|env-set|env-set-bad|env-unset|rollback-env"),
-    (6, "env-on-server"),
+    (6, "env-edit"),
 ];
 
 /// A wrong number shows only after several releases in a row, so every third seed has only these.
@@ -77,7 +77,7 @@ const RELEASE_PATTERNS: &[(usize, &str)] = &[
     (1, "toggle-atomic"),
 ];
 const RELEASE_PATTERNS_ON_HOSTS: &[(usize, &str)] =
-    &[(12, "env-set|env-set|env-set-bad|env-unset|rollback-env"), (1, "env-on-server")];
+    &[(12, "env-set|env-set|env-set-bad|env-unset|rollback-env"), (1, "env-edit")];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Parser)]
 #[command(name = "STEP", no_binary_name = true, about = "Join a step and its arguments with `:`")]
@@ -96,8 +96,8 @@ pub(super) enum Action {
     Race { fault: Fault, millis: u64 },
     /// Turn `deploy.atomic` off or on again for the next deploy
     ToggleAtomic,
-    /// Set `deploy.env = "server"` for all further deploys; only on hosts
-    EnvOnServer,
+    /// Try to deploy another secret from the env file; only on hosts
+    EnvEdit,
     /// Deploy an edit of one group, without new code
     Tune { role: Role },
     /// Give a variable a new value; only on hosts

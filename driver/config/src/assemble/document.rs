@@ -115,7 +115,7 @@ impl<'d> Document<'d> {
         document.fill();
         document.drop_groups_if_too_large();
         document.check_identity();
-        let is_seeded = document.owner.as_ref().is_some_and(|owner| owner.seed.is_over());
+        let is_seeded = document.owner.as_ref().is_some_and(|owner| owner.seed.is_done);
         document.filler.report_borrowed(is_seeded, &mut document.report);
         document
     }

@@ -19,9 +19,6 @@ impl Filler {
         shell: &BTreeMap<String, String>,
         out: &mut Report,
     ) -> Arc<OwnedVariables> {
-        let home = root.get("deploy").and_then(|deploy| deploy.get_ref().get("env"));
-        owner.seed.is_once |= home.and_then(|home| home.get_ref().as_str()) == Some("server");
-
         let mut named = BTreeMap::new();
         for (_, member) in root.iter_mut() {
             tree::each_leaf(member, &mut |value| {

@@ -290,7 +290,13 @@ fn another_run_is_refused_the_secrets_and_urls_of_the_base_file() {
 fn a_safe_mode_changes_nothing_and_an_unsafe_one_stops_only_deploys() {
     let resolved = |top| Project::new(top, "boot.command = 'run'", &[]).resolved();
     let plain = resolved("").loaded.shape;
-    for (top, is_refused) in [("deploy.strict = true", false), ("deploy.strict = false", true)] {
+    for (top, is_refused) in [
+        ("deploy.strict = true", false),
+        ("deploy.strict = false", true),
+        ("deploy.env = 'server'", false),
+        ("deploy.env = 'checkout'", true),
+        ("deploy.atomic = true", false),
+    ] {
         let file = resolved(top);
         assert_eq!(file.loaded.shape.run_settings(), plain.run_settings(), "{top}");
         assert_eq!(file.exposures.is_some(), is_refused, "{top}");
@@ -311,7 +317,7 @@ fn a_value_that_an_earlier_release_stored_stays_shadowed_until_it_is_set_again()
     let mut stored: StoredVariables =
         serde_json::from_str(include_str!("variables_0_1_4.json")).unwrap();
     let group = "boot.command = 'run'\nboot.env.ALLOWED_HOSTS = 'shop.test'";
-    let mut project = Project::new("deploy.env = 'server'", group, &[]);
+    let mut project = Project::new("", group, &[]);
 
     project.inputs.owned = Some(stored.owned());
     assert_eq!(pairs(&project.boot().env), ["ALLOWED_HOSTS=shop.test"]);

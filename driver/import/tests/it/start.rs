@@ -30,13 +30,13 @@ fn each_kind_of_project_gets_a_valid_file_for_this_machine() {
 fn a_procfile_runs_from_its_source_on_every_host() {
     let project = project(&[PROCFILE, ("requirements.txt", "")]);
     let text = project.start(&["me@a.test", "me@a.test:2222"], &["Shop.test"]).unwrap();
+    assert!(!text.contains("[deploy]"), "{text}");
     assert_has(
         &text,
         &[
             "{ name = \"web2\", address = \"me@a.test:2222\" }",
             "[driver]\nhost = \"web1\"",
             "[ingress]\nhosts = [\"web1\", \"web2\"]",
-            "[deploy]\nenv = \"server\"\nkeep_databases = true",
             "[template.app]\nprovider = \"servers\"\nboot.source = \".\"",
             "extends = \"app\"\ncount = 2",
             ".venv/bin/pip install -r requirements.txt",

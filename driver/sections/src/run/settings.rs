@@ -45,13 +45,11 @@ pub fn read(
         let span = deploy.raw("keep_databases").map(toml::Spanned::span).unwrap_or_default();
         out.refuse(Hazard::IgnoredKey, Diagnostic::new(span, message).hint(hint));
     }
-    match deploy.text("env", out) {
-        Some(word) if word.value == "server" => settings.env_on_server = true,
-        Some(word) if word.value != "checkout" => {
-            let message = format!("unknown value `{}` for `deploy.env`", word.value);
-            out.push(Diagnostic::new(word.span, message).hint("use \"server\" or \"checkout\""));
-        }
-        Some(_) | None => {}
+    if let Some(word) = deploy.text("env", out)
+        && !["server", "checkout"].contains(&word.value)
+    {
+        let message = format!("unknown value `{}` for `deploy.env`", word.value);
+        out.push(Diagnostic::new(word.span, message).hint("remove the key"));
     }
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings
@@ -70,5 +68,11 @@ pub fn check_unsafe_modes(root: &Section<'_>, refused: &mut Report) {
         let hint = "remove the key; to override one check, pass `--allow newer-release` or `--allow borrowed-secrets` to `up`";
         refused
             .push(Diagnostic::new(value.span(), "`deploy.strict` cannot be turned off").hint(hint));
+    }
+
+    if let Some(word) = deploy.text("env", quiet).filter(|word| word.value == "checkout") {
+        let hint = "remove the key, and change variables with `levelhead env set`";
+        let message = "env files cannot change the variables of a deployed run on a server";
+        refused.push(Diagnostic::new(word.span, message).hint(hint));
     }
 }

@@ -103,13 +103,6 @@ pub(super) fn send(
             if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
         command.notes.push(format!("note: the driver runs on {}{also}", server.target));
     }
-    let is_expected = resolved.loaded.shape.run_settings().env_on_server;
-    let missing = resolved.driver.env_files.keys().filter(|path| !base.join(path).exists());
-    for path in missing.filter(|_| !is_expected) {
-        command
-            .notes
-            .push(format!("note: this checkout has no {path}, so the server keeps its values"));
-    }
     if let Some(live) = context.applied() {
         command.notes.extend(behind::warning(live, &context.base_dir(), &command.who));
     }

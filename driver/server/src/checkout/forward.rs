@@ -285,7 +285,7 @@ impl Checkout {
     fn run_of(&self, server: &Server) -> Outcome<RunOnServer> {
         let live = server.greeting.live.clone();
         let dir = absolute_path(&self.file).with_file_name("");
-        let variables = super::variables::owned(&server.greeting.variables, live.as_ref(), &dir);
+        let variables = super::variables::owned(&server.greeting.variables, &dir);
         Ok(RunOnServer {
             variables,
             uuid: self.uuid_on(server)?,
@@ -487,6 +487,9 @@ impl Checkout {
         if self.host.is_some() {
             super::variables::refuse_borrowed(&context, reset)?;
         }
+        if let Location::On(server) = &from {
+            super::variables::refuse_unsent(&context, &server.greeting.variables, reset)?;
+        }
 
         let providers = &context.loaded().providers;
         let uuid = context.loaded().shape.uuid;
@@ -595,12 +598,9 @@ impl Checkout {
         }
         if let Location::On(old) = &mut from {
             let known = std::mem::take(&mut old.greeting.variables);
-            let by_hand: Vec<_> =
-                known.stored.only_by_hand().into_keys().map(str::to_owned).collect();
             match &mut to {
                 Location::On(new) => new.greeting.variables = known,
-                Location::Here if by_hand.is_empty() => {}
-                Location::Here => return Err(VariablesError::NotInFiles(by_hand).into()),
+                Location::Here => super::variables::require_in_files(context, &known.stored)?,
             }
         }
         self.confirm_move(&mut from, &to, is_confirmed)?;

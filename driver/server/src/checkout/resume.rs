@@ -110,9 +110,7 @@ fn gather(
         &newest.overriding & &stored.values.by_hand.keys().cloned().collect_tree();
 
     // The checkout's files may have edits that the run has never taken.
-    if live.run_settings().env_on_server {
-        stored.values.correct_by(&releases.env_files());
-    }
+    stored.values.correct_by(&releases.env_files());
 
     let fingerprints = server.greeting.lost_secrets.clone().unwrap_or_default();
     let mut needed = code::secrets(live.groups().map(|group| &*group.spec));

@@ -1,11 +1,15 @@
-//! Merges a checkout's env files and secrets into the variables of its run.
+//! Seeds the variables of a run from a checkout's env files and secrets, and refuses later edits of those.
 
 use std::{collections::BTreeSet, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
-use driver_config::{Resolved, delivered::SecretValues, run_variables::StoredVariables};
+use driver_config::{
+    Resolved,
+    delivered::SecretValues,
+    run_variables::{StoredVariables, name_of},
+};
 use driver_protocol::Refusal;
 use executor_secret::{
-    variables::{CheckoutId, OwnedVariables, Seed},
+    variables::{CheckoutId, OwnedVariables, Seed, Unsent, Variables},
     written,
 };
 use reconciler_core::{
@@ -17,7 +21,7 @@ use reconciler_core::{
 use super::{behind::git, command::person};
 use crate::{
     ResetFlags, code,
-    error::{Outcome, cannot},
+    error::{Outcome, VariablesError, cannot},
     failure::{Exit, Failure},
     front_end::Context,
     messages::KnownVariables,
@@ -26,11 +30,7 @@ use crate::{
 };
 
 /// The run's variables for the checkout in `dir`.
-pub(super) fn owned(
-    known: &KnownVariables,
-    live: Option<&ClusterShape>,
-    dir: &Path,
-) -> Arc<OwnedVariables> {
+pub(super) fn owned(known: &KnownVariables, dir: &Path) -> Arc<OwnedVariables> {
     // After a loss, the env files are all that is known to be current.
     let mut run =
         if known.lost.is_some() { StoredVariables::default() } else { known.stored.clone() }.values;
@@ -47,8 +47,6 @@ pub(super) fn owned(
 
     let files = known.stored.wiring.files().into_iter().map(|(path, _)| path.to_owned());
     let seed = Seed {
-        // A checkout of an older branch may lack the key.
-        is_once: live.is_some_and(|live| live.run_settings().env_on_server),
         is_done: known.is_seeded,
         files: Some(files.collect_tree()),
         required: BTreeSet::new(),
@@ -60,7 +58,7 @@ pub(super) fn owned(
 /// server has them.
 pub(super) fn refuse_borrowed(context: &Context, flags: ResetFlags) -> Outcome {
     let owner = context.resolved().and_then(|file| file.driver.owner.as_ref());
-    if flags.allows(Hazard::BorrowedSecrets) || owner.is_some_and(|owner| owner.seed.is_over()) {
+    if flags.allows(Hazard::BorrowedSecrets) || owner.is_some_and(|owner| owner.seed.is_done) {
         return Ok(());
     }
 
@@ -82,7 +80,7 @@ pub(super) fn read(
 ) -> Outcome<StoredVariables> {
     let base = context.base_dir();
     // A run that moves here from this machine has none yet.
-    let owner = file.driver.owner.clone().unwrap_or_else(|| owned(known, None, &base));
+    let owner = file.driver.owner.clone().unwrap_or_else(|| owned(known, &base));
     let shape = &file.loaded.shape;
     let of_driver = &file.driver.secrets - &code::run_secrets(shape).collect_tree();
     let mut next = StoredVariables {
@@ -107,7 +105,6 @@ pub(super) fn read(
             ));
         }
     }
-    command.notes.extend(warn_of_first_deploy(&owner, &known.stored, &next));
     command.notes.extend(overrides(&next, next.values.overriding.iter()));
     next.values.environment.extend(owner.environment(context.inputs().variables.clone()));
     next.values.environment.retain(|name, _| file.variables.contains_key(name));
@@ -121,31 +118,83 @@ pub(super) fn read(
     Ok(next)
 }
 
-/// The env file of a new clone often has the values for development.
-fn warn_of_first_deploy(
-    owner: &OwnedVariables,
-    old: &StoredVariables,
-    new: &StoredVariables,
-) -> Option<String> {
-    if !owner.seed.is_done || owner.seed.is_once {
-        return None;
+/// Refuses a deploy whose author expects it to bring a value that it would ignore.
+pub(super) fn refuse_unsent(
+    context: &Context,
+    known: &KnownVariables,
+    flags: ResetFlags,
+) -> Outcome {
+    let Some(file) = context.resolved() else { return Ok(()) };
+    let Some(owner) = &file.driver.owner else { return Ok(()) };
+    if flags.allows(Hazard::ChangedVariable) {
+        return Ok(());
     }
 
-    let before = old.list();
-    let files = old.wiring.files();
-    let mut changed = new.list();
-    changed.retain(|row| {
-        let Some(path) = &row.file else { return false };
-        files.iter().any(|(known, _)| known == path)
-            && !owner.has_deployed(path)
-            && !before.iter().any(|old| old.name == row.name && old.value == row.value)
-    });
-    let path = changed.first()?.file.as_ref()?;
-    let names: Vec<_> = changed.iter().map(|row| row.name.as_str()).collect();
-    Some(format!(
-        "warning: this checkout has never deployed, and changes the run's {}; if {path} is for development, set `env = \"server\"` in [deploy]",
-        names.join(", ")
-    ))
+    let base = context.base_dir();
+    let unsent = owner.unsent(&base, &file.driver.wiring.files());
+    let mut unsent = unsent.map_err(std::io::Error::other).map_err(cannot("read an env file"))?;
+    for secret in code::all_secrets(&file.loaded.shape).union(&file.driver.secrets) {
+        let name = name_of(secret);
+        if matches!(secret, SecretRef::Env(_))
+            && !owner.run.by_hand.contains_key(name)
+            && let Some(value) = SecretValues::read([secret.clone()], &base).value_of(secret)
+            && owner.is_unsent_secret(&secret.to_string(), value)
+        {
+            unsent.set.insert(name.to_owned());
+        }
+    }
+
+    let names = Vec::from_iter(&unsent.set | &unsent.removed).join(", ");
+    if names.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "this checkout has changed {names} since its last deploy, but `up` sends no variables to a deployed run"
+    );
+    let next_step =
+        format!("send that with {}", commands_for(&unsent, &known.stored).join(" and "));
+    Err(Refusal::hazard(Hazard::ChangedVariable, message, Vec::new(), &next_step).into())
+}
+
+/// The commands that send `unsent`. They show no value. Each that may be a secret is read from stdin.
+fn commands_for(unsent: &Unsent, stored: &StoredVariables) -> Vec<String> {
+    let rows = stored.list();
+    let mut commands = Vec::new();
+    for name in &unsent.set {
+        let is_plain = rows.iter().any(|row| row.name == *name && !row.is_secret);
+        let value = if is_plain { "=VALUE" } else { "" };
+        commands.push(format!("`levelhead env set {name}{value}`"));
+    }
+    for name in &unsent.removed {
+        commands.push(format!("`levelhead env unset {name}`"));
+    }
+    commands
+}
+
+/// Fails unless the checkout's env files have the run's values. A driver on this machine reads only those.
+pub(super) fn require_in_files(context: &Context, stored: &StoredVariables) -> Outcome {
+    let files = context.resolved().map(|file| file.driver.wiring.files()).unwrap_or_default();
+    let mut local = Variables::new(Variables::of_process());
+    let mut offered = BTreeSet::new();
+    for (path, format) in files {
+        // A file that is missing has no values.
+        for name in local.read_as(&context.base_dir(), path, format).unwrap_or_default() {
+            let value = local.in_files(&name).and_then(|variable| variable.value.clone().ok());
+            offered.extend(value.map(|value| (name, value)));
+        }
+    }
+
+    let mut lacking = BTreeSet::new();
+    for row in stored.list() {
+        let overrides = !stored.wiring.overridden_in(&row.name, &stored.values).is_empty();
+        if overrides || !offered.contains(&(row.name.clone(), row.value)) {
+            lacking.insert(row.name);
+        }
+    }
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    Err(VariablesError::NotInFiles(Vec::from_iter(lacking)).into())
 }
 
 /// Lists the secrets that neither this checkout nor the server can have. The plan would, but only after the builds.

@@ -40,14 +40,12 @@ pub(super) fn list(home: &Home) -> Vec<String> {
     );
 
     // The files that have seeded the run may have the values for development by now.
-    if live.run_settings().env_on_server {
-        let seeded = variables::list(home).unwrap_or_default().into_iter();
-        let seeded = seeded.filter(|row| row.is_secret && row.file.is_some());
-        let names: Vec<_> = seeded.map(|row| row.name).collect();
-        if !names.is_empty() {
-            let names = names.join(", ");
-            lines.push(format!("the run's {names}, which an env file may no longer have"));
-        }
+    let seeded = variables::list(home).unwrap_or_default().into_iter();
+    let seeded = seeded.filter(|row| row.is_secret && row.file.is_some());
+    let names: Vec<_> = seeded.map(|row| row.name).collect();
+    if !names.is_empty() {
+        let names = names.join(", ");
+        lines.push(format!("the run's {names}, which an env file may no longer have"));
     }
     lines
 }

@@ -77,7 +77,11 @@ pub(super) fn load(home: &Home, live: Option<&ClusterShape>) -> Outcome<KnownVar
         && named.is_none()
         && (has_standbys(home)? || (settled.is_none() && !set_by_hand.is_empty()));
     let has_succeeded = named.is_some() && releases.values.current.variables.is_some();
-    let is_seeded = !is_lost && (settled.is_some() || has_succeeded);
+    // Versions before 0.1.4 recorded the env files of a deploy only in the journal.
+    let is_adopted = id.is_none()
+        && SecretValues::are_kept_in(&project)
+        && !releases.values.current.env_files.is_empty();
+    let is_seeded = !is_lost && (settled.is_some() || has_succeeded || is_adopted);
 
     // A restored journal may name an older version.
     let stored = match settled.into_iter().chain(named).max_by_key(|stored| stored.version) {

@@ -188,9 +188,8 @@ tables! {
         atomic("0.1.3", Plain, Operation): Flag,
         /// Has no effect, and cannot be false.
         strict("0.1.4", Client, Operation): Flag,
-        /// With `server`, env files seed a run with `driver.host` once, and then only `levelhead env` changes its variables. Default: `checkout`.
-        #[sample(Invisible, "deploy.env = 'server'")]
-        env("0.1.5", Plain, Operation): Words(&["checkout", "server"]),
+        /// Has no effect, and cannot be `checkout`.
+        env("0.1.5", Client, Operation): Words(&["checkout", "server"]),
         /// Only `true` is accepted, and has no effect: no deploy leaves written files behind.
         #[sample(Invisible, "deploy.keep_databases = true")]
         keep_databases("0.1.5", Plain, Operation): Flag,

@@ -80,7 +80,7 @@ impl OwnedVariables {
         }
         let secrets = text.lines().filter_map(|line| line.strip_prefix(SECRETS));
         run.secret_names.extend(secrets.flat_map(str::split_whitespace).map(str::to_owned));
-        self.seed = Seed { is_once: true, is_done: true, files: None, ..self.seed.clone() };
+        self.seed = Seed { is_done: true, files: None, ..self.seed.clone() };
         Ok(())
     }
 }

@@ -14,6 +14,6 @@ pub use expand::{ExpandError, Piece, expand};
 #[doc(hidden)]
 pub use export::{Listed, export_text};
 #[doc(hidden)]
-pub use owned::{CheckoutId, OwnedVariables, RunVariables, Seed};
+pub use owned::{CheckoutId, OwnedVariables, RunVariables, Seed, Unsent};
 pub use reference::EnvReference;
 pub use set::{Variable, Variables, names_in};

@@ -1,4 +1,4 @@
-//! The variables that a run on a server owns, and how a checkout's env files are merged into them.
+//! The variables that a run on a server owns, and how a checkout's env files seed them.
 //!
 //! These types hold secrets, so none shows its content in `Debug`.
 #![allow(missing_docs, reason = "internal")]
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     env_file::{self, Entry, EnvFileError, EnvFormat},
-    set::names_in,
+    set::{Variables, names_in},
 };
 
 /// The most replaced values and checkouts that are remembered. The oldest are forgotten first.
@@ -27,6 +27,8 @@ const REPLACED_MAX: usize = 4_096;
 const CHECKOUTS_MAX: usize = 64;
 /// Beyond this number of env files, those that a deploy does not read are dropped.
 const FILES_MAX: usize = 32;
+/// The error for a variable whose value an earlier version did not keep.
+const NOT_KEPT: &str = "the server lacks it; deploy once from a checkout that has its env file";
 
 /// A digest of each variable's name and value, by that name.
 type Digests = BTreeMap<String, RevisionDigest>;
@@ -84,6 +86,10 @@ fn digest(name: &str, value: &str) -> Option<RevisionDigest> {
 fn uses(entry: &Entry) -> impl Iterator<Item = &str> {
     let bare = entry.template.is_none().then_some(entry.name.as_str());
     entry.template.iter().flat_map(|template| names_in(template)).chain(bare)
+}
+
+fn not_kept(name: &str) -> Entry {
+    Entry { name: name.to_owned(), template: Some(format!("${{{name}?{NOT_KEPT}}}")) }
 }
 
 fn pair<T: Clone>(map: &BTreeMap<String, T>, name: &str) -> Option<(String, T)> {
@@ -217,11 +223,9 @@ impl RunVariables {
 
     /// Adds a file of a run that an earlier version has deployed. A value is `None` if that did not keep it.
     pub fn adopt(&mut self, path: &str, values: BTreeMap<String, Option<String>>) {
-        let entries = values.into_iter().map(|(name, value)| if let Some(value) = value {
-            Entry::literal(&name, &value)
-        } else {
-            let template = format!("${{{name}?the server lacks it; deploy once from a checkout that has its env file}}");
-            Entry { name, template: Some(template) }
+        let entries = values.into_iter().map(|(name, value)| match value {
+            Some(value) => Entry::literal(&name, &value),
+            None => not_kept(&name),
         });
         self.files.insert(path.to_owned(), entries.collect());
     }
@@ -302,11 +306,9 @@ impl fmt::Debug for OwnedVariables {
     }
 }
 
-/// Decides what a checkout may still add to a run whose env files only seed it.
+/// Decides what a checkout may still add to a run. Env files only seed it.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Seed {
-    /// True for `deploy.env = "server"`.
-    pub is_once: bool,
     /// True once a deploy has succeeded. Until then, its env files may need a correction.
     pub is_done: bool,
     /// The env files that the deployed cluster file names, also those that did not exist. `None` if
@@ -316,11 +318,11 @@ pub struct Seed {
     pub required: BTreeSet<String>,
 }
 
-impl Seed {
-    /// True if the checkout's env files no longer change the run.
-    pub const fn is_over(&self) -> bool {
-        self.is_once && self.is_done
-    }
+/// The variables that a checkout has changed since its last deploy, and that a deploy would ignore.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Unsent {
+    pub set: BTreeSet<String>,
+    pub removed: BTreeSet<String>,
 }
 
 /// An env file with the run's values.
@@ -346,7 +348,7 @@ impl OwnedVariables {
 
             // A file that the cluster file names for the first time has yet to seed the run.
             let is_new = self.seed.files.as_ref().is_some_and(|files| !files.contains(path));
-            let entries = if self.seed.is_over() && !is_new {
+            let entries = if self.seed.is_done && !is_new {
                 self.with_required(&[], &local)
             } else {
                 local.clone()
@@ -360,11 +362,8 @@ impl OwnedVariables {
         if local.is_empty() {
             return Ok(Merged { entries: own.clone(), of_checkout: None });
         }
-        let entries = if self.seed.is_over() {
-            self.with_required(own, &local)
-        } else {
-            self.merged(path, own, &local)
-        };
+        let entries =
+            if self.seed.is_done { self.with_required(own, &local) } else { local.clone() };
         Ok(Merged { entries, of_checkout: Some(local) })
     }
 
@@ -380,13 +379,21 @@ impl OwnedVariables {
                 added.push(entry);
             }
         }
-        own.iter().chain(added.into_iter().rev()).cloned().collect()
+
+        let own = own.iter().map(|entry| {
+            let of_checkout = local.iter().rfind(|line| line.name == entry.name);
+            match of_checkout {
+                Some(line) if *entry == not_kept(&entry.name) => line,
+                Some(_) | None => entry,
+            }
+        });
+        own.chain(added.into_iter().rev()).cloned().collect()
     }
 
     /// Keeps a file that is new in `--env-file` from changing a seeded run. It gets the run's values
     /// for its names, since it may replace the file that had those.
     pub fn disregard(&mut self, base_dir: &Path, path: &str) {
-        if self.seed.is_over()
+        if self.seed.is_done
             && !self.run.has_file(path)
             // Whoever reads the file reports its problems.
             && let Ok(local) = env_file::read(&base_dir.join(path), EnvFormat::Strict, false)
@@ -399,7 +406,7 @@ impl OwnedVariables {
     /// The variables of `shell` that count. It cannot override a line of a seeded run, and one that
     /// overrode it during the seed goes on doing so.
     pub fn environment(&self, mut shell: BTreeMap<String, String>) -> BTreeMap<String, String> {
-        if !self.seed.is_over() {
+        if !self.seed.is_done {
             return shell;
         }
 
@@ -414,12 +421,7 @@ impl OwnedVariables {
 
     /// True if a seeded run has taken the secret `reference` from a shell.
     pub(super) fn was_seeded_by_shell(&self, reference: &str) -> bool {
-        self.seed.is_over() && self.run.secrets.contains_key(reference)
-    }
-
-    /// True if the checkout has sent the env file at `path` before.
-    pub fn has_deployed(&self, path: &str) -> bool {
-        self.deployed(Some(path)).is_some_and(|deployed| deployed.files.contains_key(path))
+        self.seed.is_done && self.run.secrets.contains_key(reference)
     }
 
     fn deployed(&self, path: Option<&str>) -> Option<&Deployed> {
@@ -447,31 +449,77 @@ impl OwnedVariables {
         }
     }
 
-    fn merged(&self, path: &str, own: &[Entry], local: &[Entry]) -> Vec<Entry> {
-        let of_run = digests(own);
-        let of_checkout = digests(local);
-        let last = self.deployed(Some(path)).and_then(|deployed| deployed.files.get(path));
-        let names = of_run.keys().chain(of_checkout.keys());
-        let kept = names.filter(|name| {
-            !self.offer(name, &of_run, of_checkout.get(*name).copied(), last).is_taken()
-        });
-        let kept: BTreeSet<_> = kept.collect_tree();
-        if kept.is_empty() {
-            return local.to_vec();
+    /// The lines that the checkout had for the env file at `path` when it last deployed. A file that is
+    /// new to it may replace any of its others. `None` for a new clone.
+    fn last_deployed(&self, path: &str) -> Option<Digests> {
+        if let Some(lines) = self.deployed(Some(path)).and_then(|record| record.files.get(path)) {
+            return Some(lines.clone());
         }
-        let mut merged: Vec<_> =
-            local.iter().filter(|entry| !kept.contains(&entry.name)).cloned().collect();
-        // A value may use those before it, so each stays behind its predecessors.
-        let mut next = 0;
-        for entry in own {
-            if kept.contains(&entry.name) {
-                merged.insert(next, entry.clone());
-                next += 1;
-            } else if let Some(at) = merged.iter().position(|other| other.name == entry.name) {
-                next = next.max(at + 1);
+        let others = self.deployed(None)?.files.values().flatten();
+        Some(others.map(|(name, digest)| (name.clone(), *digest)).collect_tree())
+    }
+
+    /// Finds the edits of the env `files` that a deploy would not send.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file cannot be read.
+    pub fn unsent(
+        &self,
+        base_dir: &Path,
+        files: &[(&str, EnvFormat)],
+    ) -> Result<Unsent, EnvFileError> {
+        let mut unsent = Unsent::default();
+        if !self.seed.is_done {
+            return Ok(unsent);
+        }
+
+        let ignored = self.deploy_files(base_dir, files, &mut self.run.clone())?;
+        let mut expanded = Variables::new(self.environment(Variables::of_process().collect()));
+        let mut listed = BTreeSet::new();
+        for &(path, format) in files {
+            // A missing or empty file is that of CI, and removes nothing.
+            let local = match self.read(base_dir, path, format) {
+                Ok(Merged { of_checkout: Some(local), .. }) if !local.is_empty() => digests(&local),
+                Ok(_) | Err(_) => continue,
+            };
+            listed.extend(expanded.read_as(base_dir, path, format)?);
+
+            let last = self.last_deployed(path);
+            let mut of_run = digests(self.run.file(path, format).map_or(&[], Vec::as_slice));
+            for (name, value) in &self.run.by_hand {
+                of_run.extend(digest(name, value).map(|digest| (name.clone(), digest)));
+            }
+
+            for name in ignored.get(path).into_iter().flatten() {
+                // `env set` has sent the value of a line that uses other variables, not its text.
+                let value = expanded.in_files(name).and_then(|found| found.value.as_ref().ok());
+                let is_sent = value.is_some() && value == self.run.by_hand.get(name);
+                let offer = self.offer(name, &of_run, local.get(name).copied(), last.as_ref());
+                if is_sent || !offer.is_unsent() {
+                    continue;
+                }
+
+                if local.contains_key(name) {
+                    unsent.set.insert(name.clone());
+                } else {
+                    unsent.removed.insert(name.clone());
+                }
             }
         }
-        merged
+
+        // Such a line has only moved to another file.
+        unsent.removed.retain(|name| !listed.contains(name));
+        Ok(unsent)
+    }
+
+    /// True if the checkout's shell has another `value` for a secret than at its last deploy, and a
+    /// deploy would not send it.
+    pub fn is_unsent_secret(&self, reference: &str, value: &str) -> bool {
+        let last = self.deployed(None).map(|record| &record.secrets);
+        let last = last.filter(|secrets| secrets.contains_key(reference));
+        self.was_seeded_by_shell(reference)
+            && self.offer(reference, &self.run.secrets, digest(reference, value), last).is_unsent()
     }
 
     /// Records in `next` that the checkout deploys the env `files`. Returns, by file, the variables for
@@ -508,7 +556,7 @@ impl OwnedVariables {
                     || digests(std::slice::from_ref(self.run.entry(name)?)).remove(name);
                 let used = match self.run.by_hand.get(name) {
                     Some(value) => digest(name, value),
-                    None if self.seed.is_over() => merged.get(name).copied().or_else(elsewhere),
+                    None if self.seed.is_done => merged.get(name).copied().or_else(elsewhere),
                     None => merged.get(name).copied(),
                 };
                 if used != local.get(name).copied() {
@@ -537,12 +585,13 @@ impl OwnedVariables {
             return true;
         };
 
+        next.record_of(checkout).secrets.insert(reference.to_owned(), offered);
+
         // `env` cannot change the content of a `file:`, so that still follows the checkouts.
         if reference.starts_with("env:") && self.was_seeded_by_shell(reference) {
             return self.run.secrets.get(reference) == Some(&offered);
         }
 
-        next.record_of(checkout).secrets.insert(reference.to_owned(), offered);
         let last = self.deployed(None).map(|deployed| &deployed.secrets);
         let is_taken = self.offer(reference, &self.run.secrets, Some(offered), last).is_taken();
         if is_taken {
@@ -558,17 +607,16 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::variables::Variables;
 
     /// Deploys `text` as the env file of `checkout`, and returns the values that the nodes get.
     fn deploy(run: &mut RunVariables, checkout: &str, text: &str) -> String {
         deploy_with(run, checkout, text, Seed::default())
     }
 
-    /// The seed of a deployed run with `env = "server"`, whose file needs the variable `NEEDED`.
+    /// The seed of a deployed run, whose file needs the variable `NEEDED`.
     fn seeded() -> Seed {
         let set = |name: &str| BTreeSet::from([name.to_owned()]);
-        Seed { is_once: true, is_done: true, files: Some(set(".env")), required: set("NEEDED") }
+        Seed { is_done: true, files: Some(set(".env")), required: set("NEEDED") }
     }
 
     #[test]
@@ -617,12 +665,21 @@ mod tests {
         assert!(run.by_hand.is_empty());
     }
 
-    fn deploy_with(run: &mut RunVariables, checkout: &str, text: &str, seed: Seed) -> String {
+    fn checkout_with(
+        run: &RunVariables,
+        checkout: &str,
+        text: &str,
+        seed: Seed,
+    ) -> (tempfile::TempDir, Arc<OwnedVariables>) {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(".env"), text.replace(' ', "\n")).unwrap();
         let tracked = checkout.starts_with("git").then(|| ".env".to_owned()).into_iter().collect();
         let checkout = Some(CheckoutId { id: checkout.to_owned(), tracked });
-        let owned = Arc::new(OwnedVariables { run: run.clone(), checkout, seed });
+        (dir, Arc::new(OwnedVariables { run: run.clone(), checkout, seed }))
+    }
+
+    fn deploy_with(run: &mut RunVariables, checkout: &str, text: &str, seed: Seed) -> String {
+        let (dir, owned) = checkout_with(run, checkout, text, seed);
         owned.deploy_files(dir.path(), &[(".env", EnvFormat::Strict)], run).unwrap();
         let mut variables = Variables::new([]).owned_by(Some(&owned));
         let names = variables.read(dir.path(), ".env").unwrap();
@@ -632,32 +689,79 @@ mod tests {
         lines.collect::<Vec<_>>().join(" ")
     }
 
+    /// The unsent edits of `text` as the env file of `checkout`. A removal has a minus.
+    fn unsent(run: &RunVariables, checkout: &str, text: &str) -> String {
+        let (dir, owned) = checkout_with(run, checkout, text, seeded());
+        let found = owned.unsent(dir.path(), &[(".env", EnvFormat::Strict)]).unwrap();
+        let removed = found.removed.iter().map(|name| format!("-{name}"));
+        found.set.iter().cloned().chain(removed).collect::<Vec<_>>().join(" ")
+    }
+
     #[test]
-    fn a_checkout_sends_only_its_own_changes() {
+    fn a_file_replaces_all_values_until_a_deploy_has_succeeded() {
         let mut run = RunVariables::default();
-        for (checkout, text, expected) in [
-            ("ada", "A=1 B=1", "A=1 B=1"),
-            ("bob", "A=1 B=1", "A=1 B=1"),
-            ("ada", "A=2 B=1 C=${A}", "A=2 B=1 C=2"),
-            ("bob", "A=1 B=2", "A=2 B=2 C=2"),
-            ("new", "A=1 B= D=1", "A=2 B=2 C=2 D=1"),
-            ("ada", "", "A=2 B=2 C=2 D=1"),
-            ("ada", "A=3 B=1", "A=3 B=2 D=1"),
-            // A rotation that is copied late, and a removal by one who has missed it.
-            ("bob", "A=2 B=2", "A=3 B=2 D=1"),
-            ("bob", "B=2", "A=3 B=2 D=1"),
-            ("ada", "A=2 B=1", "A=2 B=2 D=1"),
-        ] {
-            assert_eq!(deploy(&mut run, checkout, text), expected, "{checkout}: {text}");
+        for (checkout, text) in [("ada", "A=1 B=1"), ("bob", "A=2"), ("ada", "A=1 B=1")] {
+            assert_eq!(deploy(&mut run, checkout, text), text);
         }
     }
 
     #[test]
-    fn a_tracked_file_follows_its_commits_in_any_clone() {
+    fn only_an_edit_since_the_last_deploy_of_the_same_checkout_is_unsent() {
         let mut run = RunVariables::default();
-        for (clone, text) in [("git1", "A=1 B=1"), ("git2", "A=2 B=1"), ("git3", "A=1")] {
-            assert_eq!(deploy(&mut run, clone, text), text);
+        deploy(&mut run, "ada", "A=1 B=1");
+        deploy_with(&mut run, "bob", "A=dev DEBUG=1", seeded());
+        for (checkout, text, expected) in [
+            ("ada", "A=1 B=1", ""),
+            ("ada", "A=2 C=1", "A C -B"),
+            ("ada", "A=1 B=1 NEEDED=1", ""),
+            ("ada", "", ""),
+            ("bob", "A=dev DEBUG=1", ""),
+            ("bob", "A=1 B=1", ""),
+            ("bob", "A=other DEBUG=1", "A"),
+            ("new", "A=2 DEBUG=1", ""),
+        ] {
+            assert_eq!(unsent(&run, checkout, text), expected, "{checkout}: {text}");
         }
+    }
+
+    #[test]
+    fn env_set_sends_an_edit() {
+        let mut run = RunVariables::default();
+        deploy(&mut run, "ada", "A=1 B=1 URL=x${B}");
+        run.set("A", "2");
+        run.set("URL", "y1");
+        for text in ["A=2 B=1 URL=y${B}", "A=1 B=1 URL=x${B}", "B=1"] {
+            assert_eq!(unsent(&run, "ada", text), "", "{text}");
+        }
+        assert_eq!(unsent(&run, "ada", "A=3 B=1 URL=z${B}"), "A URL");
+    }
+
+    #[test]
+    fn an_edit_of_a_tracked_file_is_unsent_in_any_clone() {
+        let mut run = RunVariables::default();
+        deploy(&mut run, "git1", "A=1 B=1");
+        assert_eq!(unsent(&run, "git2", "A=2 B=1"), "A");
+    }
+
+    #[test]
+    fn a_secret_that_has_changed_in_the_shell_is_unsent() {
+        let mut run = RunVariables::default();
+        let (_dir, first) = checkout_with(&run, "ada", "", Seed::default());
+        assert!(first.deploy_secret("env:KEY", "first", &mut run));
+
+        for (checkout, value, is_unsent) in
+            [("ada", "first", false), ("ada", "second", true), ("new", "second", false)]
+        {
+            let (_dir, owned) = checkout_with(&run, checkout, "", seeded());
+            assert_eq!(owned.is_unsent_secret("env:KEY", value), is_unsent, "{checkout}: {value}");
+        }
+    }
+
+    #[test]
+    fn an_adopted_run_takes_only_the_values_that_were_not_kept() {
+        let mut run = RunVariables::default();
+        run.adopt(".env", [("A".to_owned(), Some("1".to_owned())), ("B".to_owned(), None)].into());
+        assert_eq!(deploy_with(&mut run, "ada", "A=2 B=2", seeded()), "A=1 B=2");
     }
 
     #[test]
@@ -667,10 +771,9 @@ mod tests {
         run.set("A", "$$2");
         assert!(run.unset("B", None) && !run.unset("B", None));
         for checkout in ["ada", "new"] {
-            assert_eq!(deploy(&mut run, checkout, "A=3 B=1 URL=x${A}"), "A=$$2 URL=x$$2");
+            let values = deploy_with(&mut run, checkout, "A=3 B=1 URL=x${A}", seeded());
+            assert_eq!(values, "A=$$2 URL=x$$2");
         }
         assert!(run.only_by_hand(|_| false).contains_key("A"));
-        deploy(&mut run, "ada", "A='$$2'");
-        assert!(run.only_by_hand(|_| false).is_empty());
     }
 }

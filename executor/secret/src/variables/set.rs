@@ -125,7 +125,7 @@ impl Variables {
         for entry in &mut merged.entries {
             if let Some(value) = owner.run.by_hand.get(&entry.name) {
                 *entry = env_file::Entry::literal(&entry.name, value);
-            } else if merged.of_checkout.is_none() || owner.seed.is_over() {
+            } else if merged.of_checkout.is_none() || owner.seed.is_done {
                 // A machine without the file usually lacks the shell's variables that it uses, too.
                 let template =
                     entry.template_as(format).unwrap_or_else(|| format!("${{{}}}", entry.name));

@@ -71,10 +71,6 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub atomic_off: bool,
-    /// True if env files only seed the variables of a run on a server.
-    #[doc(hidden)]
-    #[serde(skip_serializing_if = "is_default")]
-    pub env_on_server: bool,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -94,7 +90,6 @@ impl RunSettings {
         let Self {
             rented: _,
             atomic_off,
-            env_on_server,
             supply,
             restart_budget,
             retention,
@@ -126,7 +121,6 @@ impl RunSettings {
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
         keys.extend(atomic_off.then(|| ("deploy.atomic".to_string(), "false".to_string())));
-        keys.extend(env_on_server.then(|| ("deploy.env".to_string(), "\"server\"".to_string())));
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
@@ -147,7 +141,6 @@ const DEFAULT: &RunSettings = &RunSettings {
     notify: None,
     ingress: None,
     atomic_off: false,
-    env_on_server: false,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),

@@ -129,7 +129,7 @@ fn a_checkout_without_the_env_file_cannot_take_its_variables_from_the_nodes() {
 
     let (bob, before) = (ada.copy_for("bob"), ada.nodes());
     let up = bob.expect(0, "rm .env; levelhead up --yes").err;
-    assert_has(&up, &["has no .env, so the server keeps its values", "No changes"]);
+    assert_has(&up, &["No changes"]);
     assert_eq!(bob.nodes(), before);
     assert_has(&bob.expect(0, "touch .env; levelhead plan").out, &["No changes"]);
 }

@@ -13,7 +13,7 @@ const CI: &str = include_str!("../../../../../docs/guides/deploy-from-ci.md");
 const STAGING: &str = include_str!("../../../../../docs/guides/staging.md");
 const COMMIT: &str = "git add -A && git -c user.name=a -c user.email=a@a.invalid commit -qm change";
 
-/// Deploys a project as `init` writes it, except that its checkouts send their env files. Its programs note their values on the host.
+/// Deploys a project as `init` writes it. Its programs note their values on the host.
 fn deployed(rig: &Rig) -> Checkout {
     let ada = Checkout::new(rig, "ada");
     let notes = rig.home(1).display().to_string();
@@ -27,7 +27,6 @@ fn deployed(rig: &Rig) -> Checkout {
     ada.write(".gitignore", "*.env\n");
     ada.expect(0, &format!("levelhead init --host {} --domain shop.example.com", Rig::target(1)));
     let file = fs::read_to_string(ada.path("cluster.toml")).unwrap();
-    let file = file.replace("env = \"server\"\n", "");
     let file = file.replace("kind = \"ssh\"", &format!("kind = \"ssh\"\n{}", rig.options()));
     ada.write(
         "cluster.toml",
@@ -45,12 +44,8 @@ fn last(rig: &Rig, name: &str) -> String {
 fn a_secret_belongs_to_its_release_and_ci_keeps_the_servers_values() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = deployed(&rig);
-    ada.write("app/version", "2");
-    let hash = ada.json("levelhead plan")["hash"].as_str().unwrap().to_owned();
-    ada.expect(0, "sed -i s/first-token/mistyped/ .env");
-    ada.expect(70, &format!("levelhead up --confirm {hash}"));
-    ada.expect(72, "levelhead up --yes");
-    assert_eq!(last(&rig, "web"), "2 live mistyped for-live-mail");
+    ada.expect(72, "levelhead env set API_TOKEN=mistyped --yes");
+    assert_eq!(last(&rig, "web"), "1 live mistyped for-live-mail");
     kill(ada.driver_pid().unwrap());
     until_true("the driver is gone", || ada.driver_pid().is_none());
     ada.expect(0, "levelhead driver -d && levelhead restart web --yes --detach");
@@ -64,16 +59,15 @@ fn a_secret_belongs_to_its_release_and_ci_keeps_the_servers_values() {
         rig.known_hosts().display()
     );
     let job = blocks(CI, "sh file=deploy.sh")[0];
-    let up = ci.expect(0, &format!("set -e; rm .env; {variables}\n{job}"));
-    assert_has(&up.err, &["has no .env, so the server keeps its values"]);
+    ci.expect(0, &format!("set -e; rm .env; {variables}\n{job}"));
     assert_eq!(last(&rig, "web"), "3 live first-token for-live-mail");
     ada.write("app/version", "3");
-    ada.expect(0, "sed -i s/mistyped/first-token/ .env; levelhead plan --detailed-exitcode");
+    ada.expect(0, "levelhead plan --detailed-exitcode");
 
     ada.write("app/version", "4");
     ada.expect(
         0,
-        "sed -i s/first-token/second-token/ .env; levelhead up --yes && levelhead rollback --yes",
+        "levelhead up --yes && levelhead env set API_TOKEN=second-token --yes && levelhead rollback --yes",
     );
     assert_eq!(last(&rig, "web"), "3 live second-token for-live-mail");
     ada.expect(0, "levelhead down --yes");

@@ -38,15 +38,24 @@ fn new_secrets_of_nodes_neither_restart_the_driver_nor_end_a_command() {
         fs::read_to_string(ada.path("import")).is_ok_and(|printed| printed.contains("begun"))
     });
 
+    // The run takes a variable that its file newly requires.
+    let add = |name: &str, value: &str| {
+        format!(
+            "echo {name}={value} >>.env; echo \"boot.env.{name} = '\\${{{name}}}'\" >>cluster.toml"
+        )
+    };
+    ada.expect(0, "sed -i \"1i env_file = '.env'\" cluster.toml");
+    let (pay, sms) = (add("PAY_TOKEN", "pay-5c1d"), add("SMS_TOKEN", "sms-4e8a"));
     for (exit, line) in [
         (0, "echo mail-9b2e | levelhead env set MAIL_TOKEN --yes"),
         (0, "echo 2 >app/version; levelhead up -d --yes"),
         // The server keeps the secret of the failed deploy, so the fix brings no new set.
-        (71, "echo PAY_TOKEN=pay-5c1d >>.env; echo bad >app/version; levelhead up -d --yes"),
+        (71, format!("{pay}; echo bad >app/version; levelhead up -d --yes").as_str()),
         (0, "echo 3 >app/version; levelhead up -d --yes"),
         (
             0,
-            "echo SMS_TOKEN=sms-4e8a >>.env; levelhead up -d --confirm $(levelhead plan | sed -n 's/^plan //p')",
+            format!("{sms}; levelhead up -d --confirm $(levelhead plan | sed -n 's/^plan //p')")
+                .as_str(),
         ),
     ] {
         let done = ada.expect(exit, line);
@@ -76,8 +85,8 @@ fn down_with_volumes_names_a_value_until_it_is_exported() {
     ada.expect(0, "levelhead up -d --yes && echo mail-9b2e | levelhead env set MAIL_TOKEN --yes");
     let refused = ada.expect(71, "levelhead down --volumes").err;
     assert_has(&refused, &["the only copy of MAIL_TOKEN"]);
-    assert!(!refused.contains("API_TOKEN"), "{refused}");
+    assert!(!refused.contains("the only copy of API_TOKEN"), "{refused}");
 
     let deleted = ada.expect(0, "levelhead env export saved && levelhead down --volumes --yes").err;
-    assert!(!deleted.contains("MAIL_TOKEN"), "{deleted}");
+    assert!(!deleted.contains("the only copy of MAIL_TOKEN"), "{deleted}");
 }

@@ -104,26 +104,52 @@ fn old_nodes_keep_their_secret_after_a_bad_one_and_ci_deploys_a_fix() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = deployed(&rig);
     let plan = ada.copy_for("new").expect(0, "echo API_TOKEN=laptop-2a6b >.env; levelhead plan");
-    assert_has(&plan.out, &["has never deployed, and changes the run's API_TOKEN", "[deploy]"]);
+    assert_has(&plan.out, &["differs from the run in API_TOKEN", "No changes"]);
     let failed = ada.expect(72, "levelhead env set API_TOKEN=bad-5c1d --yes");
     assert_has(&failed.err, &["keeps its earlier values"]);
     assert_eq!(ada.json("levelhead status")["state"], "converged");
     assert_restarts_with(&ada, "first-7f3a");
 
-    ada.write(".env", "API_TOKEN=bad-1e8f\nMODE=live\nMAIL_PASSWORD=added-4d2c\n");
-    ada.expect(72, "levelhead up -d --yes");
+    ada.declare(&rig, Some(1), &format!("{APP}boot.secret_env.MAIL = 'env:MAIL_PASSWORD'"));
+    ada.write(".env", "API_TOKEN=first-7f3a\nMODE=live\nMAIL_PASSWORD=added-4d2c\n");
+    ada.expect(0, "sed -i \"1i env_file = '.env'\" cluster.toml");
+    ada.expect(72, "echo bad >app/version; levelhead up -d --yes");
     ada.copy_for("ci").expect(0, "rm .env; echo fix >app/version; levelhead up -d --yes");
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
     assert_eq!(value(&ada, "MAIL_PASSWORD").unwrap(), "added-4d2c");
 }
 
 #[test]
+fn an_edit_of_the_env_file_is_refused_until_it_is_sent_or_allowed() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = deployed(&rig);
+    ada.write(".env", "API_TOKEN=second-9b2e\nMODE=test\n");
+    let refused = ada.expect(71, "levelhead up -d --yes").err;
+    assert_has(&refused, &["env set API_TOKEN", "env set MODE=VALUE", "--allow changed-variable"]);
+    assert!(!refused.contains("second-9b2e"), "{refused}");
+    assert_has(&ada.expect(71, "levelhead plan --json 2>&1").out, &["\"changed-variable\""]);
+
+    ada.expect(0, "echo second-9b2e | levelhead env set API_TOKEN --yes");
+    assert!(!ada.expect(71, "levelhead up -d --yes").err.contains("API_TOKEN"));
+    ada.expect(0, "levelhead up -d --yes --allow changed-variable");
+    ada.expect(0, "echo 2 >app/version; levelhead up -d --yes");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
+    assert_eq!(value(&ada, "MODE").unwrap(), "live");
+}
+
+/// [`APP`] without its setup. Its token comes from a file, which `up` sends.
+fn with_token_file() -> String {
+    let web = APP.replace("boot.setup", "# boot.setup");
+    web.replace("boot.env_file = \".env\"", "boot.secret_env.API_TOKEN = 'file:token'")
+}
+
+#[test]
 fn old_nodes_keep_their_secret_if_the_restart_after_an_edit_fails() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = Checkout::new(&rig, "ada");
-    ada.declare(&rig, Some(1), &APP.replace("boot.setup", "# boot.setup"));
+    ada.declare(&rig, Some(1), &with_token_file());
     for token in ["first-7f3a", "bad-5c1d"] {
-        ada.write(".env", &format!("API_TOKEN={token}\n"));
+        ada.write("token", token);
         ada.expect(0, "levelhead up -d --yes");
     }
     ada.expect(72, "levelhead restart --rolling web --yes");
@@ -137,17 +163,14 @@ fn old_nodes_keep_their_secret_if_the_restart_after_an_edit_fails() {
 fn a_node_that_crashes_gets_the_newest_secret_that_a_release_has_tried() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = Checkout::new(&rig, "ada");
-    let web = APP.replace("boot.setup", "# boot.setup");
+    let web = with_token_file();
     ada.declare(&rig, Some(1), &(web.clone() + &web.replace("group.web", "group.worker")));
     for token in ["first-7f3a", "second-9b2e"] {
-        ada.write(".env", &format!("API_TOKEN={token}\n"));
+        ada.write("token", token);
         ada.expect(0, "levelhead up -d --yes");
     }
     assert_restarts_with(&ada, "first-7f3a");
-    assert_has(
-        &ada.expect(0, "levelhead status").err,
-        &["web keeps the old value of env:API_TOKEN"],
-    );
+    assert_has(&ada.expect(0, "levelhead status").err, &["web keeps the old value of file:token"]);
 
     ada.expect(0, "levelhead restart --rolling worker --yes");
     assert_restarts_with(&ada, "second-9b2e");
@@ -165,7 +188,7 @@ fn seeded(rig: &Rig, more: &str) -> Checkout {
 
 fn declare_seeded(rig: &Rig, checkout: &Checkout, more: &str) {
     let files = "['.env', { path = 'cluster.env', required = false }]";
-    let head = format!("env_file = {files}\ndriver.host = '10.77.0.11'\ndeploy.env = 'server'");
+    let head = format!("env_file = {files}\ndriver.host = '10.77.0.11'");
     let web = APP.replace("\".env\"", files);
     checkout.write_file(&format!("{head}\n{}{web}{more}", rig.provider("own")));
 }
@@ -179,10 +202,12 @@ fn env_files_seed_the_run_once_and_then_add_only_what_the_file_requires() {
     let up = bob.expect(0, "rm cluster.env; cp .env b.env; MODE=shell levelhead up -d --yes");
     assert_has(&up.err, &["differs from the run in API_TOKEN, DEBUG, MODE, REGION", "No changes"]);
     assert_has(&up.err, &["ignores that of your shell"]);
-    assert_has(&bob.expect(0, "levelhead plan --env-file b.env").out, &["No changes"]);
+    bob.expect(0, "levelhead up -d --yes --env-file b.env");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
+    assert_eq!(value(&ada, "MODE").unwrap(), "live");
 
     declare_seeded(&rig, &bob, "boot.env.SHOWN = '${REGION}-${DEBUG:-off}'\n");
-    bob.expect(0, "levelhead up -d --yes");
+    bob.expect(0, "levelhead up -d --yes --reset-inputs");
     assert_eq!(value(&ada, "SHOWN").unwrap(), "eu-off");
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
     assert_eq!(value(&ada, "DEBUG"), None);
@@ -365,11 +390,13 @@ fn the_secret_of_a_failed_migration_does_not_reach_the_next_deploy() {
                      boot.command = ['sh', '-c', '! printenv API_TOKEN | grep -q bad']
                      kind = 'job'
                      policy.restart.attempts = 1";
-    ada.declare(&rig, Some(1), &format!("{APP}{migration}"));
-    ada.write(".env", "API_TOKEN=first-7f3a\n");
+    let both = format!("{APP}{migration}").replace("'.env'", "\".env\"");
+    let from_file = "boot.secret_env.API_TOKEN = 'file:token'";
+    ada.declare(&rig, Some(1), &both.replace("boot.env_file = \".env\"", from_file));
+    ada.write("token", "first-7f3a");
     ada.expect(0, "levelhead up -d --yes");
     let bob = ada.copy_for("bob");
-    ada.expect(72, "echo API_TOKEN=bad-5c1d >.env; echo 2 >app/version; levelhead up -d --yes");
-    bob.expect(0, "rm .env; echo 3 >app/version; levelhead up -d --yes");
+    ada.expect(72, "echo bad-5c1d >token; echo 2 >app/version; levelhead up -d --yes");
+    bob.expect(0, "rm token; echo 3 >app/version; levelhead up -d --yes");
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
 }

@@ -171,8 +171,16 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// True if the run takes the checkout's value. A checkout sends only what it has changed, and only
-    /// one that knew the run's value can erase that or bring an earlier one back.
+    /// True if the checkout has changed the value since its own last deploy, and the run lacks that
+    /// change. A line that is removed counts only if it had the run's value.
+    pub fn is_unsent(&self) -> bool {
+        let is_changed = self.has_deployed && self.at_last_deploy != self.of_checkout;
+        let was_outdated = self.of_checkout.is_none() && self.at_last_deploy != self.of_run;
+        is_changed && !was_outdated && self.of_checkout != self.of_run
+    }
+
+    /// True if the run takes the checkout's value of a secret that `env set` cannot send, such as a
+    /// file. Only a checkout that knew the run's value can erase that or bring an earlier one back.
     pub fn is_taken(&self) -> bool {
         if self.of_checkout == self.of_run
             || (self.has_deployed && self.at_last_deploy == self.of_run)
