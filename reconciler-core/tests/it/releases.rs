@@ -4,11 +4,13 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
+    hazard::Hazard,
     observed::{ClusterState, NodeStage, StageName},
     release::{
-        Course, Deploy, Kind, NoRollback, Outcome, Pending, Pointers, Refresh, ReleaseNote,
-        Rollback, Source, UNBUILT, VariablesEdit, after_deploy, after_file, course_of_rollback,
-        jobs_released_with, outcome, pointers, restore, results,
+        Course, Deploy, Kind, NoRollback, Outcome, Pending, Pointers, Refresh, Release,
+        ReleaseNote, Rollback, Source, UNBUILT, VariablesEdit, after_deploy, after_file,
+        course_of_rollback, going_back_together, jobs_released_with, newer_release, outcome,
+        pointers, restore, results,
     },
     run_record::RunFact,
 };
@@ -325,6 +327,56 @@ fn a_scheduled_job_goes_back_with_the_update_that_it_was_deployed_with() {
     assert_eq!(back(&run), "2", "release 4 never finished");
     run.deploy("migrate", "6");
     assert_eq!(back(&run), "", "a later deploy changed the job alone");
+}
+
+/// `live` with an edit of its newest release.
+fn with_last_release(live: &ClusterShape, edit: impl FnOnce(&mut Release)) -> ClusterShape {
+    let mut origin = live.origin().clone();
+    edit(Arc::make_mut(origin.releases.list.last_mut().expect("a release")));
+    live.with_origin(origin)
+}
+
+fn in_dev(shape: &ClusterShape) -> ClusterShape {
+    let mut origin = shape.origin().clone();
+    origin.started_by_dev = Some([].into());
+    shape.with_origin(origin)
+}
+
+#[test]
+fn groups_go_back_together_except_in_dev_and_in_a_release_of_an_earlier_version() {
+    let mut run = Run::new();
+    let before = run.ready();
+    run.deploy("web worker", "2");
+    assert_eq!(going_back_together(&before, &run.0).len(), 2);
+    assert!(going_back_together(&before, &in_dev(&run.0)).is_empty());
+
+    let upgraded = with_last_release(&run.0, |release| release.is_atomic = None);
+    assert!(going_back_together(&before, &upgraded).is_empty());
+
+    let mut origin = upgraded.origin().clone();
+    let pending = Pending { is_atomic: true, baseline: 1, ..Pending::default() };
+    origin.releases.pending = Some(Arc::new(pending));
+    assert_eq!(going_back_together(&before, &upgraded.with_origin(origin)).len(), 2);
+}
+
+#[test]
+fn an_older_commit_needs_the_users_word_except_in_dev() {
+    let live = with_last_release(&Run::new().0, |release| {
+        release.commit = Some("bbbb".to_owned().into());
+        release.committed_at = Some(20);
+    });
+    let file = |committed_at, allowed: &[Hazard]| {
+        let file = declared("2");
+        let mut origin = file.origin().clone();
+        origin.options.release.committed_at = Some(committed_at);
+        origin.options.release.allowed = allowed.iter().copied().collect();
+        file.with_origin(origin)
+    };
+
+    assert!(newer_release(&live, &file(10, &[])).is_some());
+    assert!(newer_release(&live, &file(30, &[])).is_none());
+    assert!(newer_release(&live, &file(10, &[Hazard::NewerRelease])).is_none());
+    assert!(newer_release(&live, &in_dev(&file(10, &[]))).is_none());
 }
 
 #[test]

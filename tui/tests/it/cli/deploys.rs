@@ -223,9 +223,10 @@ fn a_deploy_waits_for_the_setup_and_the_migration_of_another_that_no_repair_void
 
 #[test]
 fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
-    let project = Project::deployed("", "");
+    let top = "deploy.atomic = false";
+    let project = Project::deployed(top, "");
     project.put("fail-migrate-2", "");
-    project.declare("front", "", "");
+    project.declare("front", top, "");
     project.up(72, 2);
     project.0.expect(0, &["run", "report", "--yes"]);
     assert!(project.read("log").contains("report 1 done"));
@@ -243,7 +244,8 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
     assert!(!project.0.pids().contains_key("web-0"));
     project.0.expect(0, &["run", "report", "--yes"]);
     assert!(project.read("log").contains("report 2 done"));
-    assert!(project.0.expect(0, &["rollback", "--dry-run"]).out.contains("it stays on the code"));
+    let plan = project.0.expect(0, &["rollback", "--dry-run"]).out;
+    assert!(plan.contains("create web-0") && plan.contains("destroy front-0"), "{plan}");
 
     project.put("fail-migrate-3", "");
     project.up(72, 3);

@@ -95,7 +95,8 @@ fn failed_deploy_names_the_groups_that_kept_it() {
              boot.env.V = '{version}'\nboot.settle = '1s'\npolicy.restart.attempts = 1\n"
             )
         };
-        group("web", "test $V = 1") + &group("worker", "true")
+        let both = group("web", "test $V = 1") + &group("worker", "true");
+        both + "[deploy]\natomic = false\n"
     };
     let world = World::new(&file(1));
     world.expect(0, &["up", "--yes"]);
