@@ -23,15 +23,11 @@ fn destroyed<'a>(
     records.filter(|record| record.policy.kind == GroupKind::Job && record.has_run())
 }
 
-/// True if the machine of `record` may hold results that nothing fetches.
-fn is_unsaved(record: &NodeRecord, target: &ClusterShape) -> bool {
-    let gets_outputs =
-        target.settings(&record.slot.group).is_some_and(|it| it.job.outputs.is_some());
+/// True if the job has completed without a file in its outputs, so its results are elsewhere on its machine.
+fn is_unsaved(record: &NodeRecord) -> bool {
     let is_empty =
         record.job().and_then(|job| job.fetched).is_some_and(|fetched| fetched.files == 0);
-    let is_fetched =
-        (record.outputs().is_some() || gets_outputs) && !(is_empty && record.is_completed());
-    record.has_machine() && record.is_live() && !is_fetched
+    record.has_machine() && record.is_live() && record.is_completed() && is_empty
 }
 
 pub(crate) fn add_notes(
@@ -44,9 +40,9 @@ pub(crate) fn add_notes(
     let mut found = BTreeSet::new();
     for record in destroyed(plan, cluster) {
         let slot = &record.slot;
-        let note = if is_unsaved(record, target) {
+        let note = if is_unsaved(record) {
             format!(
-                "This destroys the unfetched files of {slot}. To save them first: levelhead cp '{slot}:{{data}}' {slot}"
+                "This destroys the unfetched files of {slot}. To save them first: levelhead cp {slot}:PATH ."
             )
         } else if record.lasting_setback().is_some() && record.has_unfetched_outputs() {
             format!(
@@ -103,7 +99,7 @@ pub(crate) fn add_notes(
                 "Its machines are destroyed once the outputs are safe.".to_owned()
             }
             None => format!(
-                "The job keeps its machines after it has ended{price}. Set `outputs` or `release_after` to end that."
+                "The job keeps its machines after it has ended{price}. Its provider gives no access to its files, so only `release_after` ends that."
             ),
         };
         found.insert((name, note));
@@ -210,12 +206,8 @@ pub(crate) fn resume_notes(
 }
 
 /// Refuses a plan that nobody has seen, if it destroys such results.
-pub(crate) fn check_reload(
-    plan: &LifecyclePlan,
-    cluster: &ClusterState,
-    target: &ClusterShape,
-) -> Result<(), Refusal> {
-    destroyed(plan, cluster).find(|record| is_unsaved(record, target)).map_or(Ok(()), |record| {
+pub(crate) fn check_reload(plan: &LifecyclePlan, cluster: &ClusterState) -> Result<(), Refusal> {
+    destroyed(plan, cluster).find(|record| is_unsaved(record)).map_or(Ok(()), |record| {
         let text = format!("it would destroy the unfetched files of {}; save them with `levelhead cp`, and run `levelhead up`", record.slot);
         Err(refuse(RefusalKind::Forbidden, text))
     })

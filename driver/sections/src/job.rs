@@ -65,6 +65,9 @@ pub fn read(
         if parsed.settings.job.outputs.is_some() {
             check_outputs(parsed, providers, registry, out);
             one_attempt_at_a_time(parsed, "outputs", out);
+        } else if needs_default_outputs(parsed, providers, registry) {
+            parsed.settings.job.outputs = Some(Outputs::default());
+            never_surge(parsed);
         }
         super::experiment::matrix(parsed, out);
         super::experiment::inputs(parsed, out);
@@ -86,19 +89,11 @@ pub(super) fn refuse(table: &Section<'_>, key: &str, message: &str, hint: &str, 
 }
 
 fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
-    let mut outputs = Outputs {
-        from: String::new(),
-        to: "results".to_owned(),
-        every: None,
-        mirror: false,
-        shared: false,
-        keep: None,
-    };
+    let mut outputs = Outputs::default();
     let from = if group.raw("outputs")?.get_ref().is_str() {
         group.text("outputs", out)?
     } else {
         let table = group.sub("outputs", &keys::OUTPUTS, out);
-        table.require("from", "name a folder in {data}, as in `outputs = { from = \"out\" }`", out);
         outputs.every = table.period("every", out);
         if outputs.every.is_some_and(|every| every < Millis::from_secs(1)) {
             refuse(&table, "every", "is too short", "use at least \"1s\"", out);
@@ -113,7 +108,8 @@ fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
         if let Some(to) = table.text("to", out) {
             to.value.clone_into(&mut outputs.to);
         }
-        table.text("from", out)?
+        let Some(from) = table.text("from", out) else { return Some(outputs) };
+        from
     };
     let written = Path::new(from.value);
     let parts = written.strip_prefix("{data}").unwrap_or(written).components();
@@ -143,6 +139,38 @@ fn no_folder(path: &Path) -> Option<&'static str> {
     FILE_EXTENSIONS.iter().any(|known| extension == *known).then_some("a file")
 }
 
+/// True for a job whose `{data}` would go with a rented machine, and can be fetched wherever it runs.
+fn needs_default_outputs(
+    parsed: &ParsedGroup<'_>,
+    providers: &Providers,
+    registry: &ProviderRegistry,
+) -> bool {
+    let names = &parsed.rules.providers;
+    parsed.group.policy.kind == GroupKind::Job
+        && names.iter().any(|name| rents(name, providers, registry))
+        && !names.iter().any(|name| lacks_files(name, providers, registry))
+        && !lacks_data(&parsed.group.spec, providers)
+}
+
+fn rents(name: &ProviderName, providers: &Providers, registry: &ProviderRegistry) -> bool {
+    let Some(provider) = providers.valid.get(name) else { return false };
+    registry.get(&provider.kind).is_some_and(|factory| factory.rents_machines(&provider.options))
+}
+
+/// True if the provider gives no access to the files of a job that has ended.
+fn lacks_files(name: &ProviderName, providers: &Providers, registry: &ProviderRegistry) -> bool {
+    let Some(provider) = providers.valid.get(name) else { return false };
+    let Some(factory) = registry.get(&provider.kind) else { return false };
+
+    let options = &provider.options;
+    let is_elsewhere = factory.loses_data_with_lease(options) || factory.rents_machines(options);
+    is_elsewhere && !factory.runs_on_hosts(options)
+}
+
+fn lacks_data(spec: &NodeSpec, providers: &Providers) -> bool {
+    providers.is_container(spec) && !spec.boot.uses_data()
+}
+
 fn check_outputs(
     parsed: &ParsedGroup<'_>,
     providers: &Providers,
@@ -150,7 +178,7 @@ fn check_outputs(
     out: &mut Report,
 ) {
     let (group, spec) = (&parsed.section, &parsed.group.spec);
-    if providers.is_container(spec) && !spec.boot.uses_data() {
+    if lacks_data(spec, providers) {
         let hint = "pass it to the program, as in `--out {data}/out`";
         return refuse(
             group,
@@ -160,16 +188,8 @@ fn check_outputs(
             out,
         );
     }
-    let lacks_files = |name: &&ProviderName| {
-        let factory =
-            providers.valid.get(*name).and_then(|it| Some((registry.get(&it.kind)?, &it.options)));
-        factory.is_some_and(|(factory, options)| {
-            let is_elsewhere =
-                factory.loses_data_with_lease(options) || factory.rents_machines(options);
-            is_elsewhere && !factory.runs_on_hosts(options)
-        })
-    };
-    if let Some(name) = parsed.rules.providers.iter().find(lacks_files) {
+    let mut names = parsed.rules.providers.iter();
+    if let Some(name) = names.find(|name| lacks_files(name, providers, registry)) {
         let message = format!(
             "cannot be fetched on provider `{name}`, which has no files once a job has ended"
         );
@@ -201,20 +221,13 @@ fn at_once(
             "remove one: `at_once` is for independent trials, and `together` for the ranks of one";
         refuse(&group, "at_once", "cannot be combined with `together`", hint, out);
     }
-    let rents = |name: &ProviderName| {
-        providers.valid.get(name).is_some_and(|provider| {
-            registry
-                .get(&provider.kind)
-                .is_some_and(|factory| factory.rents_machines(&provider.options))
-        })
-    };
     let terms = &parsed.settings.job;
     if terms.outputs.is_none()
         && terms.release_after.is_none()
-        && parsed.rules.providers.iter().any(rents)
+        && parsed.rules.providers.iter().any(|name| rents(name, providers, registry))
     {
         let message = "would wait for ever, because a finished trial keeps its rented machine";
-        let hint = "add `outputs`, or `release_after` if the trials upload their results";
+        let hint = "let the trials upload their results, and add `release_after`";
         refuse(&group, "at_once", message, hint, out);
     }
 }
@@ -224,6 +237,10 @@ pub(super) fn one_attempt_at_a_time(parsed: &mut ParsedGroup<'_>, key: &str, out
         let message = format!("cannot be combined with `{key}`");
         refuse(&parsed.table(&["policy", "update"]), "max_surge", &message, "remove it", out);
     }
+    never_surge(parsed);
+}
+
+fn never_surge(parsed: &mut ParsedGroup<'_>) {
     parsed.may_surge = false;
     let update = &mut parsed.policy_mut().update;
     update.max_surge = Amount::Nodes(0);

@@ -2,10 +2,12 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{JobChange, JobRun, JobTerms, handover::Handovers, history, sweep, together};
+use super::{JobChange, JobRun, JobTerms, Outputs, handover::Handovers, history, sweep, together};
 use crate::{
     cost::Gate,
-    desired::{ClusterShape, RestartPolicy, RunNodeGroupSpec, settings::job::Preemptions},
+    desired::{
+        ClusterShape, GroupKind, RestartPolicy, RunNodeGroupSpec, settings::job::Preemptions,
+    },
     id::{AttemptId, LogicalNodeId},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage},
     time::Timestamp,
@@ -76,9 +78,18 @@ pub fn next_due(observed: &ClusterState, desired: &ClusterShape) -> Option<Times
 
 fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
     let (group, none) = (&record.slot.group, JobTerms::default());
-    let wanted = desired.group(group).filter(|_| record.is_live() || record.may_own())?;
-    let mut theirs = desired.settings(group).map_or(&none, |settings| &settings.job).clone();
     let ours = record.job().map_or(&none, |job| &job.terms);
+    if !record.is_live() && !record.may_own() {
+        return None;
+    }
+
+    let Some(wanted) = desired.group(group) else {
+        let outputs = Some(default_outputs(record).filter(|_| ours.outputs.is_none())?);
+        return Some(JobTerms { outputs, ..ours.clone() });
+    };
+    let mut theirs = desired.settings(group).map_or(&none, |settings| &settings.job).clone();
+    theirs.outputs = theirs.outputs.or_else(|| default_outputs(record));
+
     // Another revision may write to another folder.
     let applies = wanted.revision == record.revision || ours.outputs.is_none();
     // Its slot may belong to another trial by now. An attempt on a kept machine is never `New`.
@@ -90,6 +101,13 @@ fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
     };
     theirs.preemptions = preemptions(desired, wanted, &theirs);
     (applies && *ours != theirs && !record.is_released()).then_some(theirs)
+}
+
+/// A file gives a rented job its outputs. This covers the others, such as one that `migrate` has moved.
+fn default_outputs(record: &NodeRecord) -> Option<Outputs> {
+    // Two attempts of one slot cannot share its folder of results.
+    let surges = record.policy.update.surge(1) > 0;
+    (record.policy.kind == GroupKind::Job && record.has_machine() && !surges).then(Outputs::default)
 }
 
 fn preemptions(desired: &ClusterShape, wanted: &RunNodeGroupSpec, terms: &JobTerms) -> Preemptions {
@@ -141,8 +159,10 @@ pub fn release_time(
     if record.spec.is_together() && ended_peers() < wanted.count as usize {
         return None;
     }
-    // A group that has no outputs at all has probably written its results to another folder.
-    let is_safe = || terms.outputs.is_some() && has_files(group);
+    // Only a confirmed plan may give up the files outside the outputs.
+    let is_declared = desired.settings(name).is_some_and(|own| own.job.outputs.is_some());
+    // A group that has brought no file home has probably written its results to another folder.
+    let is_safe = || is_declared && has_files(group);
     // The machine would take the turn of a trial that has not run yet.
     let is_waiting =
         |trial: &NodeRecord| matches!(trial.stage, NodeStage::New) && !trial.is_stuck();

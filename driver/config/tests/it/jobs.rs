@@ -17,12 +17,31 @@ fn outputs_have_several_spellings_and_keep_the_revision() {
 }
 
 #[test]
+fn a_rented_job_brings_all_of_its_data_home() {
+    let outputs = |lines: &str| {
+        let text = format!("[provider.cloud]\nkind = 'rented'\n{JOB}{lines}");
+        let shape = checked_with_hosts(&text).unwrap().shape;
+        let outputs = shape.settings(&"one".parse().unwrap())?.job.outputs.clone()?;
+        Some(format!("/{} to {}", outputs.from, outputs.to))
+    };
+    for (lines, expected) in [
+        ("provider = 'cloud'", Some("/ to results")),
+        ("provider = 'cloud'\ncount = 3\nat_once = 1", Some("/ to results")),
+        ("provider = 'cloud'\nrelease_after = '1h'", Some("/ to results")),
+        ("provider = 'cloud'\noutputs.to = 'home'", Some("/ to home")),
+        ("provider = 'cloud'\noutputs = 'out'", Some("/out to results")),
+        ("provider = 'process'", None),
+    ] {
+        assert_eq!(outputs(lines).as_deref(), expected, "{lines}");
+    }
+}
+
+#[test]
 fn invalid_keys_are_refused() {
     for (lines, words) in [
         ("outputs = '../out'", "must be in {data}"),
         ("outputs = '/srv/out'", "must be in {data}"),
         ("outputs = '~/out'", "must be in {data}"),
-        ("outputs = { to = 'results' }", "name a folder"),
         ("outputs = { from = 'out', every = '10ms' }", "too short"),
         ("outputs = 'out/*.pt'", "looks like a pattern"),
         ("outputs = 'out/model.pt'", "looks like a file"),

@@ -23,11 +23,11 @@ impl ProviderFactory for Factory {
     }
 
     fn rents_machines(&self, _options: &ProviderOptions) -> bool {
-        self.kind == "exec"
+        matches!(self.kind, "exec" | "rented")
     }
 
     fn runs_on_hosts(&self, _options: &ProviderOptions) -> bool {
-        self.kind == "ssh"
+        matches!(self.kind, "ssh" | "rented")
     }
 
     /// Each host has its first letter as the label `zone`.
@@ -126,13 +126,14 @@ pub(crate) fn problems(text: &str) -> Vec<ProblemView> {
     checked(text).map_or_else(|error| error.to_views(), |_| Vec::new())
 }
 
-/// Validates `body` as a version 2 file in `/site`, with the kinds `process` and `ssh`. A provider
+/// Validates `body` as a version 2 file in `/site`, with the kinds `process`, `ssh` and `rented`. A provider
 /// of kind `ssh` with `hosts = []` stands for one that rents its hosts.
 pub(crate) fn checked_with_hosts(body: &str) -> Result<Loaded, Vec<ProblemView>> {
     let factory = |(kind, required)| {
         Arc::new(Factory { kind, required, supports_images: false }) as Arc<dyn ProviderFactory>
     };
-    let registry = ProviderRegistry::new([("process", None), ("ssh", Some("hosts"))].map(factory));
+    let kinds = [("process", None), ("ssh", Some("hosts")), ("rented", None)];
+    let registry = ProviderRegistry::new(kinds.map(factory));
     let text = format!("{}{body}\n", HEAD.replace("version = 1", "version = 2"));
     check(&Source::new("/site/cluster.toml", text), &registry).map_err(|error| error.to_views())
 }

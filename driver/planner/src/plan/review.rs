@@ -96,7 +96,7 @@ impl Planner {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
-        crate::job_notes::check_reload(&plan, state.cluster, job.target())?;
+        crate::job_notes::check_reload(&plan, state.cluster)?;
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         job.approve(plan, None, checked)
     }

@@ -263,6 +263,8 @@ defects! {
     RunsMixedUp => "own-checkpoints",
     /// `outputs.shared` is read as false.
     SharedIgnored => "ranks-share-files",
+    /// A provider does not say that its machines have files, so a job gets no default outputs.
+    DataUndeclared => "paying-stops",
     /// `at_once` is not read.
     AtOnceIgnored => "trials-take-turns",
     /// The provider of a sweep does not say that it rents machines.

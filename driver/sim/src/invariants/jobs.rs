@@ -47,13 +47,13 @@ pub(crate) struct Training {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct TrialId {
     run: Generation,
-    index: u32,
+    slot: reconciler_core::id::LogicalNodeId,
     round: u32,
 }
 
 impl TrialId {
     fn of(record: &NodeRecord) -> Option<Self> {
-        Some(Self { run: record.job()?.run?.born, index: record.slot.index, round: record.round })
+        Some(Self { run: record.job()?.run?.born, slot: record.slot.clone(), round: record.round })
     }
 }
 
@@ -195,13 +195,23 @@ fn trials_take_turns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     Ok(())
 }
 
+/// True for the job `train`, and for any other that has got the default outputs of a rented machine.
+pub(super) fn has_outputs(sim: &Simulation, slot: &LogicalNodeId) -> bool {
+    slot.group.as_str() == TRAIN
+        || sim.disk.record(slot).is_some_and(|record| record.outputs().is_some())
+}
+
 /// Records a start that was applied.
 pub(super) fn started(sim: &mut Simulation, call: &Call) {
     let is_late = sim.now() > call.deadline || call.process + 1 < sim.processes.len();
-    if call.slot.group.as_str() != TRAIN || is_late {
+    if is_late || !has_outputs(sim, &call.slot) {
         return;
     }
     sim.truth.training.unfetched.insert(call.attempt.uuid);
+    if call.slot.group.as_str() != TRAIN {
+        return;
+    }
+
     let leases = sim.resources.leases.values().filter(|it| it.slot.group == call.slot.group);
     let running: Vec<_> = leases
         .filter(|it| it.attempt == call.attempt.uuid || healthy(sim, it.attempt).is_some())

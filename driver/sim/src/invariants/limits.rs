@@ -48,11 +48,14 @@ pub(crate) fn ttl_ends(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some((name, seconds)) = ttl else { return Ok(()) };
     // A job that may have succeeded in time gets to bring its outputs home. It must not run again.
     let mut of_job =
-        sim.resources.leases.values().filter(|lease| lease.slot.group.as_str() == TRAIN);
+        sim.resources.leases.values().filter(|lease| lease.slot.group.as_str() == name);
     let has_ended = |lease: &Resource| {
         !lease.runs() && sim.truth.lives.get(&lease.attempt).is_some_and(|life| life.has_run)
     };
-    if name == TRAIN && !matches!(event, Event::Waits) && of_job.all(has_ended) {
+    let mut slots = sim.disk.records().map(|record| &record.slot);
+    let has_outputs = name == TRAIN
+        || slots.any(|slot| slot.group.as_str() == name && super::jobs::has_outputs(sim, slot));
+    if has_outputs && !matches!(event, Event::Waits) && of_job.all(has_ended) {
         return Ok(());
     }
     let first = sim.truth.first_lease.iter().find(|(group, _)| group.as_str() == name);

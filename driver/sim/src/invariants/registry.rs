@@ -306,7 +306,7 @@ const OF_SETUP: [Invariant; 22] = [
     invariant(
         "paying-stops",
         "jobs",
-        "A completed job with outputs rents nothing once the run has settled",
+        "A completed job rents nothing once the run has settled",
         super::jobs::paying_stops,
     ),
     invariant(

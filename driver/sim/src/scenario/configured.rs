@@ -247,6 +247,7 @@ fn train(setup: &mut Setup, inputs: &mut Vec<Timed>, rng: &mut Rng) {
     }
     setup.at_once = (count > 1 && rng.one_in(3)).then_some(small(count - 1));
     setup.release_after = inputs.len().is_multiple_of(3).then_some(40);
+    setup.minimal_job = provider == RENTED && count < 3 && rng.one_in(2);
 }
 
 /// Gives some scripts that rent machines that end themselves, long times without a driver, and

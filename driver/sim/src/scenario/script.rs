@@ -46,6 +46,8 @@ pub struct Setup {
     pub autoscale: Option<(String, u32)>,
     /// The provider and the count of the job `train`, which starts together and has outputs.
     pub training: Option<(String, u32)>,
+    /// True if it sets neither `outputs` nor `attempts`. Its provider must be `rented`.
+    pub minimal_job: bool,
     /// Its `at_once`, which it has in place of `together`.
     pub at_once: Option<u32>,
     /// True if it has a `matrix` in place of its count.

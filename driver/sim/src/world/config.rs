@@ -86,7 +86,7 @@ impl ConfigFile {
                 kind,
                 nodes,
                 is_cluster: setup.cluster.as_deref() == Some(kind),
-                has_files: setup.training.is_some(),
+                has_files: setup.training.is_some() && defect != Some(Defect::DataUndeclared),
                 defect,
             }) as Arc<dyn ProviderFactory>
         };
@@ -284,6 +284,7 @@ impl ConfigFile {
             Some(schedule) => add(&schedule_text(schedule)),
             // With a limit, a cluster would not be given the probes.
             None if setup.cluster.is_some() && setup.site.is_none() && !setup.bare_pods => {}
+            None if name == TRAIN && setup.minimal_job => {}
             None => add("policy.restart.attempts = 4"),
         }
         let canary = setup.canary.as_ref().filter(|_| self.defect != Some(Defect::CanaryIgnored));

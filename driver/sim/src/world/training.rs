@@ -54,9 +54,12 @@ pub(crate) fn keys(setup: &Setup, defect: Option<Defect>) -> String {
     let turns = at_once.map(|limit| format!("\nat_once = {limit}")).unwrap_or_default();
     let kept = setup.release_after.map(|seconds| format!("\nrelease_after = '{seconds}s'"));
     let kept = kept.unwrap_or_default();
-    format!(
-        "together = {together}\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}{idle}{turns}{kept}"
-    )
+    let outputs = if setup.minimal_job {
+        String::new()
+    } else {
+        format!("\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}")
+    };
+    format!("together = {together}{outputs}{idle}{turns}{kept}")
 }
 
 /// The use of the job's GPUs.

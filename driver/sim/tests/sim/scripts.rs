@@ -174,6 +174,13 @@ fn defects_of_jobs_are_found() {
 }
 
 #[test]
+fn a_rented_job_without_outputs_is_fetched_from_and_released() {
+    let setup = json!({"training": ["rented", 1], "minimal-job": true});
+    let steps = json!([[30, {"exit": ["train-0", 0]}]]);
+    assert_all_found(&["data-undeclared", "fetch-faked"], script(&json!({}), &setup, &steps));
+}
+
+#[test]
 fn defects_of_trials_are_found() {
     let setup = json!({"training": ["rented", 2], "at-once": 1, "stop-after": 60});
     let steps = json!([[30, {"exit": ["train-0", 0]}], [60, {"revise": ["train", 1]}]]);

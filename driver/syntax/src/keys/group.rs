@@ -63,7 +63,7 @@ tables! {
         inputs("0.1.4", Applied, Restored, SOURCE): Several(&Text) => Settings(field::inputs),
         /// Whether the nodes start and stop as one, as for distributed training.
         together("0.1.2", Plain, Restored, ALL): SWITCH,
-        /// The results of a job to fetch: a folder in `{data}`, or a table.
+        /// The results of a job to fetch: a folder in `{data}`, or a table. Default on a rented machine: all of `{data}`.
         outputs("0.1.2", Applied, Restored, RESULTS): Either(&[Text, Table(&OUTPUTS)]),
         /// How long a job keeps its rented machine after it has ended.
         release_after("0.1.2", Plain, Restored, ENDED_NODE): Period
@@ -127,9 +127,9 @@ tables! {
     }
 
     OUTPUTS("`outputs`") {
-        /// The folder in `{data}` that has the results. Required.
+        /// The folder in `{data}` that has the results. Default: all of it.
         from("0.1.2", Applied, Restored, ALL): Text
-            => Settings(|settings| text(&settings.job.outputs.as_ref()?.from)),
+            => Settings(|settings| text(format_args!("{{data}}/{}", settings.job.outputs.as_ref()?.from))),
         /// The folder to fetch them to, with a subfolder for each slot. Default: `results`.
         to("0.1.2", Applied, Restored, ALL): Text
             => Settings(|settings| text(&settings.job.outputs.as_ref()?.to)),

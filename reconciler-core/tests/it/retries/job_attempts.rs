@@ -161,3 +161,21 @@ fn group_keeps_its_count_when_its_nodes_give_up_their_machines() {
     assert!(of(&state, SLOT).deletion.is_some());
     assert_eq!(of(&state, "task-1").failed_attempts(), Some(3));
 }
+
+/// `state` after the rules for jobs have run on it.
+fn with_terms(mut state: ClusterState, shape: &ClusterShape) -> ClusterState {
+    for decision in job::decide(&state, shape, at(1)) {
+        let verdict = state.fold_job(&decision.slot, decision.attempt, &decision.change, at(1));
+        assert_eq!(verdict, Verdict::Applied);
+    }
+    state
+}
+
+#[test]
+fn job_on_a_rented_machine_has_outputs_although_its_group_declares_none() {
+    for (kind, is_fetched) in [(GroupKind::Job, true), (GroupKind::Service, false)] {
+        let shape = task(kind);
+        let state = with_terms(state([rented(&shape, 0)]), &shape);
+        assert_eq!(of(&state, SLOT).has_unfetched_outputs(), is_fetched, "{kind:?}");
+    }
+}

@@ -72,9 +72,9 @@ fn machine(job: &JobView) -> Option<String> {
         }
         (MachineState::Idle, None) => {
             let advice = if job.outputs.is_some() {
-                "correct `outputs.from`"
+                "save its results with `levelhead cp`, correct `outputs.from`"
             } else {
-                "set `outputs` or `release_after`"
+                "set `release_after`"
             };
             let stops = stops.unwrap_or_default();
             format!("its machine is still rented{price}{stops}; {advice}, or run `levelhead down`")

@@ -126,7 +126,8 @@ fn machine_runs_its_shutdown_command_at_its_ttl_without_a_driver() {
 fn declare_job(world: &World) {
     let file = fs::read_to_string(world.dir().join("cluster.toml")).unwrap();
     let (provider, _) = file.split_once("[group.web]").unwrap();
-    let job = "[group.job]\nprovider = 'mine'\nkind = 'job'\nboot.command = 'touch {data}/kept'\n";
+    let job = "[group.job]\nprovider = 'mine'\nkind = 'job'\nboot.command = 'touch {data}/kept'\n\
+               outputs = 'out'\n";
     world.write_raw(&format!("{provider}{job}"));
 }
 

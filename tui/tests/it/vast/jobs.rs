@@ -19,11 +19,21 @@ fn read(world: &World, path: &str) -> String {
 }
 
 #[test]
+fn job_without_outputs_brings_its_data_home_and_stops_paying() {
+    let Some(vast) = Vast::start() else { return };
+    let world = vast.world();
+    vast.write(&world, "", &job(WRITES, ""));
+    shows(&world, 0, "plan", "{data}/ is fetched to results/gpu-N");
+    shows(&world, 0, "up --yes", "its machine is released");
+    assert_eq!(read(&world, "results/gpu-0/out/model"), "weights\n");
+    assert!(vast.live().is_empty());
+}
+
+#[test]
 fn finished_job_keeps_its_machine_and_says_so_until_its_outputs_are_safe() {
     let Some(vast) = Vast::start() else { return };
     let mut world = vast.world();
-    vast.write(&world, "", &job(WRITES, ""));
-    shows(&world, 0, "plan", "keeps its machines after it has ended at up to $1");
+    vast.write(&world, "", &job(WRITES, "outputs = 'typo'"));
     shows(&world, 0, "up --yes", "still rented at $0.304/h");
     shows(&world, 0, "status", "still rented");
     world.expect(0, &["cp", "gpu-0:{data}/out", "copy"]);
@@ -33,7 +43,7 @@ fn finished_job_keeps_its_machine_and_says_so_until_its_outputs_are_safe() {
     world.drive();
     vast.write(&world, "", &job("true", ""));
     until_true("the reload is refused", || {
-        world.status()["file"].to_string().contains("unfetched")
+        world.status()["file"].to_string().contains("ends or repeats the job")
     });
     vast.write(&world, "", &job(WRITES, "outputs = 'typo'"));
     shows(&world, 0, "up --yes", "correct `outputs.from`");

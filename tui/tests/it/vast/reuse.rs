@@ -44,8 +44,6 @@ fn six_trials_run_on_two_rentals() {
     let Some(vast) = Vast::start() else { return };
     let world = vast.world();
     let write = |keys: &str| vast.write(&world, "", &(job(&world, TRIAL) + keys));
-    write(&SWEEP.replace("outputs = 'out'", ""));
-    shows(&world, 65, "plan", "would wait for ever");
     write(&SWEEP.replace("at_once = 2", ""));
     assert!(world.run(&["plan"]).err.contains("budget.max_per_hour is"));
     write(SWEEP);

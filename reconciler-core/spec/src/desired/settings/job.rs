@@ -158,6 +158,14 @@ impl JobRun {
     }
 }
 
+/// All of `{data}`, fetched when the job ends.
+impl Default for Outputs {
+    fn default() -> Self {
+        let to = "results".to_owned();
+        Self { from: String::new(), to, every: None, mirror: false, shared: false, keep: None }
+    }
+}
+
 impl Outputs {
     /// True if an attempt of `run` gets the last checkpoint. Other jobs may not expect to find one.
     pub fn resumes(&self, run: Option<&JobRun>) -> bool {
