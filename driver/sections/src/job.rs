@@ -69,6 +69,7 @@ pub fn read(
             parsed.settings.job.outputs = Some(Outputs::default());
             never_surge(parsed);
         }
+        allow_retries(parsed);
         super::experiment::matrix(parsed, out);
         super::experiment::inputs(parsed, out);
         at_once(parsed, providers, registry, out);
@@ -137,6 +138,18 @@ fn no_folder(path: &Path) -> Option<&'static str> {
     }
     let extension = path.extension()?;
     FILE_EXTENSIONS.iter().any(|known| extension == *known).then_some("a file")
+}
+
+/// `restart.when = "failure"` asks for the default number of attempts. A job that resumes has them anyway.
+fn allow_retries(parsed: &mut ParsedGroup<'_>) {
+    let restart = parsed.table(&["policy", "restart"]);
+    let is_asked = restart.raw("when").and_then(|when| when.get_ref().as_str()) == Some("failure")
+        && restart.raw("attempts").is_none();
+    let resumes = parsed.settings.job.outputs.as_ref().is_some_and(|outputs| outputs.resumes(None));
+
+    if parsed.group.policy.kind == GroupKind::Job && is_asked && !resumes {
+        parsed.settings.limit_attempts = true;
+    }
 }
 
 /// True for a job whose `{data}` would go with a rented machine, and can be fetched wherever it runs.

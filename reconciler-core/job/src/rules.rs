@@ -100,6 +100,7 @@ fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
         Some(_) | None => ours.values.clone(),
     };
     theirs.preemptions = preemptions(desired, wanted, &theirs);
+    theirs.is_failure_final = is_failure_final(desired, wanted, &theirs);
     (applies && *ours != theirs && !record.is_released()).then_some(theirs)
 }
 
@@ -110,12 +111,21 @@ fn default_outputs(record: &NodeRecord) -> Option<Outputs> {
     (record.policy.kind == GroupKind::Job && record.has_machine() && !surges).then(Outputs::default)
 }
 
+fn sets_attempts(desired: &ClusterShape, wanted: &RunNodeGroupSpec) -> bool {
+    wanted.policy.restart.attempts != RestartPolicy::default().attempts
+        || desired.settings(&wanted.group).is_some_and(|settings| settings.limit_attempts)
+}
+
+/// A job that fails may have had its effect already. Only one that resumes expects to run again.
+fn is_failure_final(desired: &ClusterShape, wanted: &RunNodeGroupSpec, terms: &JobTerms) -> bool {
+    let resumes = terms.outputs.as_ref().is_some_and(|outputs| outputs.resumes(None));
+    wanted.policy.kind == GroupKind::Job && !resumes && !sets_attempts(desired, wanted)
+}
+
 fn preemptions(desired: &ClusterShape, wanted: &RunNodeGroupSpec, terms: &JobTerms) -> Preemptions {
     let group = &wanted.group;
-    let sets_attempts = wanted.policy.restart.attempts != RestartPolicy::default().attempts
-        || desired.settings(group).is_some_and(|settings| settings.limit_attempts);
     let saves = terms.outputs.as_ref().is_some_and(|outputs| outputs.every.is_some());
-    if sets_attempts || !saves {
+    if sets_attempts(desired, wanted) || !saves {
         return Preemptions::Counted;
     }
 

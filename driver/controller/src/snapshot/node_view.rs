@@ -199,7 +199,7 @@ fn used_attempts(record: &NodeRecord, rule: Option<&Rule>) -> Option<String> {
     if failed == 0 || matches!(rule, Some(Rule::Held(..) | Rule::Backoff { .. })) {
         return None;
     }
-    Some(format!("; {failed} of {} attempts failed", record.policy.restart.attempts))
+    Some(format!("; {failed} of {} attempts failed", record.attempt_limit()))
 }
 
 /// The reason of a failed node that a driver would replace, while none is running.

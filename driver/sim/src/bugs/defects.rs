@@ -265,6 +265,8 @@ defects! {
     SharedIgnored => "ranks-share-files",
     /// A provider does not say that its machines have files, so a job gets no default outputs.
     DataUndeclared => "paying-stops",
+    /// A job that sets no `attempts` gets five.
+    JobRetried => "own-failure-final",
     /// `at_once` is not read.
     AtOnceIgnored => "trials-take-turns",
     /// The provider of a sweep does not say that it rents machines.

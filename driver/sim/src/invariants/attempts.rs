@@ -11,7 +11,11 @@ use super::{
     commits::each,
     registry::{CheckResult, unless},
 };
-use crate::{scenario::event::Event, simulation::Simulation, world::config::CRON};
+use crate::{
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{config::CRON, training::TRAIN},
+};
 
 /// Within one run of a job, each workload that fails or is lost is counted, and stays counted.
 /// Only a preemption may be forgiven.
@@ -42,6 +46,25 @@ pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResu
         let limit = after.policy.restart.attempts;
         unless(has_ended && counted >= limit && after.hold.is_none(), || {
             format!("{slot} has used up its {limit} attempts, and is not held")
+        })
+    })
+}
+
+pub(super) fn own_failure_is_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if !sim.setup().is_some_and(|setup| setup.minimal_job) {
+        return Ok(());
+    }
+    each(event, |slot, before, after| {
+        let Some((before, after)) = before.zip(after) else { return Ok(()) };
+        if slot.group.as_str() != TRAIN || !is_same_run(before, after) || !runs(before) {
+            return Ok(());
+        }
+
+        let has_crashed = after.counted_failures() > before.counted_failures()
+            && matches!(after.failing_exit(), Some(ExitStatus::Code(_)));
+        sim.coverage.count_if(has_crashed);
+        unless(has_crashed && after.hold.is_none(), || {
+            format!("{slot} has crashed, and will run again")
         })
     })
 }

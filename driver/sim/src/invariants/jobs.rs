@@ -64,7 +64,13 @@ impl Training {
     }
 }
 
-pub(super) const INVARIANTS: [Invariant; 6] = [
+pub(super) const INVARIANTS: [Invariant; 7] = [
+    invariant(
+        "own-failure-final",
+        "jobs",
+        "a job that sets neither `attempts` nor `outputs.every` is held at the first crash of its program",
+        super::attempts::own_failure_is_final,
+    ),
     invariant(
         "trials-keep-slots",
         "jobs",

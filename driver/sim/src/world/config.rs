@@ -284,7 +284,11 @@ impl ConfigFile {
             Some(schedule) => add(&schedule_text(schedule)),
             // With a limit, a cluster would not be given the probes.
             None if setup.cluster.is_some() && setup.site.is_none() && !setup.bare_pods => {}
-            None if name == TRAIN && setup.minimal_job => {}
+            None if name == TRAIN && setup.minimal_job => {
+                if self.defect == Some(Defect::JobRetried) {
+                    add("policy.restart.attempts = 5");
+                }
+            }
             None => add("policy.restart.attempts = 4"),
         }
         let canary = setup.canary.as_ref().filter(|_| self.defect != Some(Defect::CanaryIgnored));

@@ -181,6 +181,14 @@ fn a_rented_job_without_outputs_is_fetched_from_and_released() {
 }
 
 #[test]
+fn a_job_outlives_its_machine_but_not_its_own_crash() {
+    let setup = json!({"training": ["rented", 1], "minimal-job": true});
+    let steps =
+        json!([[30, {"vanish": "train-0"}], [150, {"exit": ["train-0", 1]}], [170, crash()]]);
+    assert_found("job-retried", script(&json!({}), &setup, &steps));
+}
+
+#[test]
 fn defects_of_trials_are_found() {
     let setup = json!({"training": ["rented", 2], "at-once": 1, "stop-after": 60});
     let steps = json!([[30, {"exit": ["train-0", 0]}], [60, {"revise": ["train", 1]}]]);

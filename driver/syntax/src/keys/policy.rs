@@ -27,9 +27,9 @@ tables! {
     }
 
     RESTART("`policy.restart`", "[group.NAME.policy.restart]") {
-        /// The exits that cause a restart. Default: `always`, or `failure` for a job.
+        /// The exits that cause a restart. Default: `always`, or none for a job without `outputs.every`.
         when("0.1.2", Plain, Restored, ALL): Words(&["always", "failure", "never"]),
-        /// Failures in a row, or in one run of a job, before a crash loop. Default: 5, or 1 with a `schedule`.
+        /// Failures in a row, or in one run of a job, before a crash loop. Default: 5, but the first crash of a job without `outputs.every` is final.
         attempts("0.1.0", Plain, Restored, ALL): Whole(1, 1_000),
         /// The first retry delay. Default: 1s.
         initial("0.1.0", Plain, Restored, ALL): Duration

@@ -163,7 +163,9 @@ fn dependents_start_when_their_job_completes() {
     let env = TestEnv::new(2);
     let after = [(group("setup"), GateCondition::Completed)].into();
     let shape = env.shape(&[("setup", 1), ("web", 1)]);
-    let shape = with_policy(&shape, "setup", &Policy { kind: GroupKind::Job, ..fast_policy() });
+    let mut job = Policy { kind: GroupKind::Job, ..fast_policy() };
+    job.restart.attempts = 3;
+    let shape = with_policy(&shape, "setup", &job);
     let shape = with_policy(&shape, "web", &Policy { after, ..fast_policy() });
     let run = env.drive(StartMode::Driving);
     run.edit(&file(shape, "jobs"));

@@ -5,6 +5,7 @@
 //! | Status 0 of a job, or of a service that is restarted only after failures | The node is complete |
 //! | Status 0 of another service that has run for a while, unless its machine is rented | It is replaced, and no failure is counted |
 //! | An unknown status of a job that cannot resume | The slot is held, because the job may have done its work |
+//! | Another status of a job that neither resumes nor sets `attempts` | The slot is held, because the job may have had its effect |
 //! | Any other | A failure: the workload restarts on its lease, or the attempt fails |
 //!
 //! The exit may be reported, or found by an inspection. Both end in [`ended`].
@@ -63,6 +64,11 @@ pub fn ended(node: &mut NodeUpdate<'_>, lease: LeaseFacts, status: &ExitStatus, 
     let is_job = node.record.policy.kind == GroupKind::Job;
     if *status == ExitStatus::Unknown && is_job && !node.record.is_resumable() {
         return hold_unknown_exit(node, &message);
+    }
+
+    // An unknown status is that of a machine which was stopped or restarted.
+    if *status != ExitStatus::Unknown {
+        crash_loop::note_own_failure(node);
     }
 
     // The workload is gone, so only its lease remains.

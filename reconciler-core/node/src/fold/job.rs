@@ -237,7 +237,7 @@ fn reprice(stage: &mut NodeStage, price: Option<Money>) {
 fn fail_idle(f: &mut NodeUpdate<'_>, limit: Millis) {
     if let Some(remains) = super::probe::remains(&f.record.stage) {
         let message = Redacted::new(&format!("its GPUs were idle for its idle_limit of {limit}"));
-        classify::fail(
+        classify::fail_own(
             f,
             FailureFacts { at: f.now, class: FailureClass::Workload, message },
             remains,

@@ -158,7 +158,7 @@ pub fn end(f: &mut NodeUpdate<'_>, kind: ProbeKind) -> Verdict {
     }
     let message = Redacted::new(&why);
     let failure = FailureFacts { at: f.now, class: FailureClass::Workload, message };
-    classify::fail(f, failure, remains);
+    classify::fail_own(f, failure, remains);
     Verdict::Applied
 }
 

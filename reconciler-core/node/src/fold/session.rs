@@ -104,7 +104,7 @@ pub fn fold_session(
         node.preempt("the session ended before the step finished");
         let message = Redacted::new("its bootstrap session ended before it joined");
         let failure = FailureFacts { at: node.now, class: FailureClass::Workload, message };
-        classify::fail(node, failure, remains);
+        classify::fail_own(node, failure, remains);
     }
 
     Verdict::Applied

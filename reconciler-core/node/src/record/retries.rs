@@ -28,6 +28,7 @@ pub type RetryProviders = BTreeMap<ProviderName, bool>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[doc(hidden)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Retries {
     /// When the slot last failed.
     pub failed_at: Timestamp,
@@ -47,6 +48,9 @@ pub struct Retries {
     /// True if the create request with an unknown outcome reported an outage.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) outage_reported: bool,
+    /// True if the last failure was that of a job's own program, which is not run again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_final: bool,
     /// The workload's exit, if that was the last failure. It is only displayed.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) exit: Option<ExitStatus>,
@@ -143,6 +147,10 @@ impl NodeRecord {
     #[doc(hidden)]
     pub fn may_retry(&self, policy: &Policy, limited: bool) -> bool {
         let Some(retries) = self.retries.as_deref() else { return false };
+        if retries.is_final {
+            return false;
+        }
+
         let attempts = policy.restart.attempts;
         let forever = retries.unlimited
             && policy.kind == GroupKind::Service
@@ -152,6 +160,13 @@ impl NodeRecord {
             return forever && self.has_default_liveness_budget();
         }
         forever || (retries.outages > 0 && self.own_failures() < attempts)
+    }
+
+    /// The number of counted failures at which the slot is held.
+    #[doc(hidden)]
+    pub fn attempt_limit(&self) -> u32 {
+        let is_final = self.retries.as_ref().is_some_and(|retries| retries.is_final);
+        if is_final { self.counted_failures() } else { self.policy.restart.attempts }
     }
 
     /// True if the node of a slot in a crash loop is healthy again, which ends the hold.
@@ -207,6 +222,7 @@ impl NodeRecord {
             self.retries = None;
         } else if let Some(retries) = &mut self.retries {
             retries.excused = 0;
+            retries.is_final = false;
         }
     }
 

@@ -23,7 +23,7 @@ impl ClusterState {
             let Some(remains) = remains(&f.record.stage) else { return Verdict::Stale };
             let message = Redacted::new(&format!("it reached its time_limit of {limit}"));
             let failure = FailureFacts { at: now, class: FailureClass::Workload, message };
-            classify::fail(f, failure, remains);
+            classify::fail_own(f, failure, remains);
             Verdict::Applied
         })
     }

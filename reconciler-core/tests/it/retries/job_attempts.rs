@@ -3,16 +3,17 @@
 #![cfg(test)]
 
 use reconciler_core::{
-    desired::{ClusterShape, GroupKind, Policy, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, GroupSettings, Policy, RunNodeGroupSpec},
     effect::{ExitStatus, HookSight, Inspection, WorkloadState},
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::SessionId,
-    job::{self, Preemptions},
+    job::{self, Outputs, Preemptions},
     observed::{
         ClusterState, Endpoint, LeaseFacts, NodeRecord, NodeStage, ProviderMetadata, StageName,
     },
     redact::Redacted,
+    time::Millis,
 };
 
 use crate::{
@@ -177,5 +178,41 @@ fn job_on_a_rented_machine_has_outputs_although_its_group_declares_none() {
         let shape = task(kind);
         let state = with_terms(state([rented(&shape, 0)]), &shape);
         assert_eq!(of(&state, SLOT).has_unfetched_outputs(), is_fetched, "{kind:?}");
+    }
+}
+
+/// A rented job with the default policy and `settings`, after its workload has come to `end`.
+fn after_end(settings: GroupSettings, end: Inspection) -> NodeRecord {
+    let policy = Policy { kind: GroupKind::Job, ..Policy::default() };
+    let shape =
+        shape_with(1, &[("task", 1, "v1")], &policy).with_settings(&group("task"), settings);
+    let record = rented(&shape, 0);
+    let providers = [(record.spec.provider.clone(), false)].into();
+    let mut state = with_terms(state([record]).with_retries(providers, at(0)), &shape);
+
+    let _folded = inspected(&mut state, SLOT, end, at(2));
+    NodeRecord::clone(&of(&state, SLOT))
+}
+
+#[test]
+fn own_failure_of_a_job_is_final_unless_it_resumes_or_sets_attempts() {
+    let minimal = GroupSettings::default;
+    let mut limited = minimal();
+    limited.limit_attempts = true;
+    let mut resuming = minimal();
+    let every = Some(Millis::from_secs(60));
+    resuming.job.outputs = Some(Outputs { every, ..Outputs::default() });
+    let crash = || exited(lease("l-1"), 1);
+
+    for (case, settings, end, is_held) in [
+        ("crash", minimal(), crash(), true),
+        ("outbid", minimal(), exited(lease_with(ProviderMetadata::LOST, "outbid"), 1), false),
+        ("machine gone", minimal(), Inspection::Absent, false),
+        ("attempts", limited, crash(), false),
+        ("every", resuming, crash(), false),
+    ] {
+        let record = after_end(settings, end);
+        assert_eq!((record.failed_attempts(), record.hold.is_some()), (Some(1), is_held), "{case}");
+        assert!(!record.may_retry(&record.policy, false), "{case}");
     }
 }

@@ -216,7 +216,7 @@ fn peers_are_not_billed_while_a_stopped_machine_cannot_start() {
     vast.write(
         &world,
         "boot_timeout = '20s'",
-        &job(&script, "count = 2\ntogether = true\noutputs = 'out'"),
+        &job(&script, "count = 2\ntogether = true\noutputs = 'out'\npolicy.restart.attempts = 5"),
     );
     world.drive();
     until_true("both run", || world.status()["ready"] == 2);

@@ -38,6 +38,12 @@ pub fn fail(node: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) 
     node.enter(NodeStage::Failed { failure, remains });
 }
 
+/// Like [`fail`], for a cause that lies in the program or its settings, such as a time limit.
+pub fn fail_own(node: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
+    crash_loop::note_own_failure(node);
+    fail(node, failure, remains);
+}
+
 /// Fails an attempt whose slot is about to be held, so that no next one is scheduled.
 pub(super) fn fail_for_good(node: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
     end_attempt(node, &failure);
@@ -142,7 +148,7 @@ pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, n
         | FailureClass::Crashed
         | FailureClass::Withdrawn
         | FailureClass::Workload => {
-            if failures >= policy.attempts {
+            if failures >= node.record.attempt_limit() {
                 let last = &failure.message;
                 let text = if failures == 1 {
                     format!("1 failure: {last}")
@@ -160,7 +166,7 @@ pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, n
 /// Restores the crash-loop hold of a slot with no attempts left, after another hold displaced it.
 pub(crate) fn hold_if_used_up(node: &mut NodeUpdate<'_>) {
     let failures = node.record.counted_failures();
-    if failures >= node.record.policy.restart.attempts {
+    if failures >= node.record.attempt_limit() {
         let text = format!("{failures} failures in a row");
         hold(node, HoldCode::CrashLoop, &Redacted::new(&text));
     }

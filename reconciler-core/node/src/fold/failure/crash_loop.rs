@@ -39,6 +39,18 @@ pub(crate) fn note_failure(f: &mut NodeUpdate<'_>, class: FailureClass, leased: 
     retries.exit = None;
 }
 
+/// Call it before a failure of the program itself is counted. A lost machine is no such failure.
+pub(crate) fn note_own_failure(f: &mut NodeUpdate<'_>) {
+    let is_final = f.record.job().is_some_and(|job| job.terms.is_failure_final);
+    // A program that has not started has had no effect.
+    if is_final
+        && f.record.stage.has_workload()
+        && let Some(retries) = retries(f)
+    {
+        retries.is_final = true;
+    }
+}
+
 /// Records an outage that left the outcome of a create request unknown. It counts as one if no
 /// lease was made.
 pub(crate) fn note_ambiguous(f: &mut NodeUpdate<'_>, class: FailureClass) {
@@ -75,6 +87,7 @@ pub(crate) fn begin_retry(record: &mut NodeRecord) {
         && let Some(retries) = &mut record.retries
     {
         retries.running = true;
+        retries.is_final = false;
     }
 }
 

@@ -74,5 +74,5 @@ fn may_restart(record: &NodeRecord) -> bool {
     record.is_live()
         && record.hold.is_none()
         && in_a_row < limit(record)
-        && failures.saturating_add(1) < record.policy.restart.attempts
+        && failures.saturating_add(1) < record.attempt_limit()
 }

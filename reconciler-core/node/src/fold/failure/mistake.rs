@@ -29,7 +29,7 @@ pub(crate) fn fail(
     // This is not the first try of the revision, so the cause may pass.
     let has_worked = f.record.served || f.record.backoff.failures > 0;
     if !may_be_one(f.record, failure.class) || has_worked {
-        return classify::fail(f, failure, remains);
+        return classify::fail_own(f, failure, remains);
     }
     crate::fold::trial::note_crash(f, &crate::effect::ExitStatus::Unknown, failure.message.clone());
     let mut text = failure.message.clone();

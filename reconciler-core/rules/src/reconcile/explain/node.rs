@@ -321,7 +321,7 @@ impl ExplainInputs<'_> {
     fn backoff(&self, facts: &mut Facts) {
         let Some(record) = self.record else { return };
         facts.push(("failures", count(record.counted_failures())));
-        facts.push(("allowed", count(record.policy.restart.attempts)));
+        facts.push(("allowed", count(record.attempt_limit())));
         if let Some(at) = record.backoff.not_before {
             facts.push(("not before", Known::At(at)));
         }

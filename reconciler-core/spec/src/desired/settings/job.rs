@@ -41,6 +41,9 @@ pub struct JobTerms {
     /// Only the terms of a record have it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub preemptions: Preemptions,
+    /// True if a failure of its own program is not retried. Only the terms of a record have it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_failure_final: bool,
 }
 
 /// The cost of a lost machine to a job that has saved on it.

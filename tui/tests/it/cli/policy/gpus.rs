@@ -67,7 +67,7 @@ fn a_retry_leaves_a_device_that_another_program_has_filled() {
     write_v2(
         &world,
         "[group.job]\nkind = 'job'\nshape.gpus = 1\nboot.command = 'sh train.sh'\n\
-         policy.restart.initial = '10ms'",
+         policy.restart = { attempts = 2, initial = '10ms' }",
     );
 
     world.expect(0, UP);

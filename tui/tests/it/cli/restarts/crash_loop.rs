@@ -82,7 +82,7 @@ fn jobs_and_explicit_limits_stay_held() {
     world.drive();
     let view = until_attempt(&world, "web-0", attempt(&world.status(), "web-0") + 3);
     assert_eq!(node(&view, "web-0")["hold"], HOLD, "an immediate exit 0 is a failure");
-    for (slot, tries) in [("job-0", 5), ("five-0", 5), ("two-0", 2)] {
+    for (slot, tries) in [("job-0", 1), ("five-0", 5), ("two-0", 2)] {
         assert_eq!(attempt(&view, slot), tries, "{slot}");
         assert_eq!(node(&view, slot)["hold"], HOLD);
         assert_eq!(node(&view, slot)["due"], Value::Null);
