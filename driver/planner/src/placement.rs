@@ -74,7 +74,7 @@ pub(super) fn check(forecast: &Forecast) -> Result<(), Refusal> {
     );
     let more_room = if first.lacks_gpus {
         "or list the devices of the provider or host, as in `gpus = [0, 1]`; two nodes may share \
-         a device that is listed twice"
+         a device that is listed twice, and CUDA_VISIBLE_DEVICES limits those of this machine"
     } else {
         "add a host or another entry of `providers`, raise a `capacity`, or relax \
                      `placement.require`; then plan again"

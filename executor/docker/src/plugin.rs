@@ -314,8 +314,8 @@ impl Gpus for DockerPlugin {
     fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
         Box::pin(async move {
             let survey = match &self.provider.options.gpus {
+                listed if self.has_local_gpus() => gpus::survey_visible(listed.as_deref()).await,
                 Some(listed) => GpuSurvey::Found(listed.clone()),
-                None if self.has_local_gpus() => gpus::survey().await,
                 None => GpuSurvey::Unsupported,
             };
             [(None, survey)].into()

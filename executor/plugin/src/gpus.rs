@@ -1,6 +1,6 @@
 //! Finds and measures the GPUs of this machine with `nvidia-smi`.
 
-use std::{collections::BTreeMap, io, path::Path, time::Duration};
+use std::{collections::BTreeMap, env, io, path::Path, time::Duration};
 
 use executor_util::{
     task::spawn_blocking,
@@ -10,11 +10,15 @@ use reconciler_model::observed::GpuSurvey;
 
 use crate::traits::{NodeRef, UsageSample};
 
+/// The variable with which a batch system or a lab's rule gives a user some of the devices.
+pub const VISIBLE_DEVICES: &str = "CUDA_VISIBLE_DEVICES";
+
 const QUERY: [&str; 3] = [
     "nvidia-smi",
-    "--query-gpu=index,utilization.gpu,memory.used",
+    "--query-gpu=index,utilization.gpu,memory.used,uuid",
     "--format=csv,noheader,nounits",
 ];
+const UUID_PREFIX: &str = "GPU-";
 /// The first call after a boot initializes every device, which takes seconds for each.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Leaves the caller time to report CPU and memory without the GPUs.
@@ -26,6 +30,7 @@ struct Device {
     index: u32,
     percent: Option<u32>,
     memory_mib: Option<u64>,
+    uuid: String,
 }
 
 /// Lists the GPUs of this machine.
@@ -35,10 +40,60 @@ pub async fn survey() -> GpuSurvey {
         Err(CommandError::NotStarted(_, error)) if error.kind() == io::ErrorKind::NotFound => {
             GpuSurvey::Unsupported
         }
-        Err(error) => {
-            GpuSurvey::Failed(format!("nvidia-smi: {}", error.describe(str::to_owned)).into())
+        Err(error) => failed(&error),
+    }
+}
+
+/// The GPUs of this machine, or the `listed` ones, that [`VISIBLE_DEVICES`] leaves to this process.
+pub async fn survey_visible(listed: Option<&[u32]>) -> GpuSurvey {
+    let Some(variable) = env::var_os(VISIBLE_DEVICES) else {
+        return match listed {
+            Some(listed) => GpuSurvey::Found(listed.to_vec()),
+            None => survey().await,
+        };
+    };
+    let variable = variable.to_string_lossy();
+
+    // The variable alone says which devices there are, unless it names them by UUID.
+    let devices = match query(SURVEY_TIMEOUT).await {
+        Ok(devices) => Some(devices),
+        Err(error) if variable.contains(UUID_PREFIX) => return failed(&error),
+        Err(_unavailable) => None,
+    };
+    let mut found = visible(&variable, devices.as_deref().unwrap_or_default());
+
+    if let Some(listed) = listed {
+        found = listed.iter().copied().filter(|index| found.contains(index)).collect();
+    } else if let Some(devices) = devices {
+        found.retain(|index| devices.iter().any(|device| device.index == *index));
+    }
+    GpuSurvey::Found(found)
+}
+
+/// The indices that `variable` names. As in CUDA, the list ends at its first invalid entry.
+fn visible(variable: &str, devices: &[Device]) -> Vec<u32> {
+    let mut indices = Vec::new();
+    for index in variable.split(',').map_while(|entry| index_of(entry.trim(), devices)) {
+        // A device that a survey has twice would be shared.
+        if !indices.contains(&index) {
+            indices.push(index);
         }
     }
+    indices
+}
+
+/// `entry` is an index, or the beginning of exactly one UUID.
+fn index_of(entry: &str, devices: &[Device]) -> Option<u32> {
+    if !entry.starts_with(UUID_PREFIX) {
+        return entry.parse().ok();
+    }
+    let mut matching = devices.iter().filter(|device| device.uuid.starts_with(entry));
+    let first = matching.next()?;
+    matching.next().is_none().then_some(first.index)
+}
+
+fn failed(error: &CommandError) -> GpuSurvey {
+    GpuSurvey::Failed(format!("nvidia-smi: {}", error.describe(str::to_owned)).into())
 }
 
 /// The MiB in use on each GPU of this machine.
@@ -91,12 +146,31 @@ fn parse(line: &str) -> Option<Device> {
         index: fields.next()?.parse().ok()?,
         percent: fields.next().and_then(|field| field.parse().ok()),
         memory_mib: fields.next().and_then(|field| field.parse().ok()),
+        uuid: fields.next_back().unwrap_or_default().to_owned(),
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn visible_devices_are_read_as_cuda_reads_them() {
+        let output = "0, 0, 3, GPU-aa11\n1, 0, 3, GPU-aa22\n2, 0, 3, GPU-bb33\n";
+        let devices: Vec<_> = output.lines().filter_map(parse).collect();
+        for (variable, expected) in [
+            ("2,1", &[2, 1][..]),
+            ("1, 1", &[1]),
+            ("GPU-aa22,GPU-b", &[1, 2]),
+            ("0,-1,2", &[0]),
+            ("GPU-aa", &[]),
+            ("MIG-aa11", &[]),
+            ("NoDevFiles", &[]),
+            ("", &[]),
+        ] {
+            assert_eq!(visible(variable, &devices), expected, "{variable}");
+        }
+    }
 
     #[test]
     fn warnings_and_missing_figures_are_left_out() {

@@ -416,10 +416,7 @@ impl Gpus for ProcessPlugin {
 
     fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
         Box::pin(async move {
-            let mut survey = match &self.gpus {
-                Some(listed) => GpuSurvey::Found(listed.clone()),
-                None => gpus::survey().await,
-            };
+            let mut survey = gpus::survey_visible(self.gpus.as_deref()).await;
             if survey == GpuSurvey::Unsupported {
                 survey = GpuSurvey::Failed("nvidia-smi is not on the PATH".into());
             }

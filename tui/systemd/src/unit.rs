@@ -15,7 +15,7 @@ use super::{launchctl, manager::Manager, plist};
 /// The first line, which ends with the digest of all other lines.
 const MARK: &str = "# Written by `levelhead systemd install`. Checksum: ";
 /// The variables that the unit gets from the installing shell. They hold no credentials.
-const PASSED: [&str; 8] = [
+const PASSED: [&str; 9] = [
     "PATH",
     "LANG",
     "DOCKER_HOST",
@@ -24,6 +24,7 @@ const PASSED: [&str; 8] = [
     "DOCKER_CERT_PATH",
     "DOCKER_TLS_VERIFY",
     "KUBECONFIG",
+    "CUDA_VISIBLE_DEVICES",
 ];
 /// Containers can be stopped in order only while their engine runs. Units that do not exist are ignored.
 const ORDER_AND_RETRIES: &str = "\

@@ -46,7 +46,16 @@ use crate::{
 };
 
 /// The variables that a node inherits from the driver.
-const INHERITED: [&str; 6] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR", "PIP_BREAK_SYSTEM_PACKAGES"];
+const INHERITED: [&str; 8] = [
+    "PATH",
+    "HOME",
+    "LANG",
+    "TZ",
+    "TMPDIR",
+    "PIP_BREAK_SYSTEM_PACKAGES",
+    "CUDA_VISIBLE_DEVICES",
+    "CUDA_DEVICE_ORDER",
+];
 /// The variables that not even `inherit_env` passes on.
 const OF_SHELL: [&str; 9] =
     ["_", "COLUMNS", "LINES", "OLDPWD", "PAGER", "PORT", "PWD", "SHLVL", "TERM"];

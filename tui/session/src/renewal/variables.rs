@@ -6,6 +6,7 @@ use std::{
 };
 
 use driver_config::{Inputs, Resolved};
+use executor_plugin::gpus::VISIBLE_DEVICES;
 use executor_secret::Secrets;
 use reconciler_core::{
     desired::{Notify, SecretRef},
@@ -27,8 +28,8 @@ pub(crate) fn inherited_secrets() -> BTreeMap<SecretRef, String> {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Variables {
     pub(super) set: BTreeMap<String, String>,
-    /// Variables that the command lacks, and that would hide the value in an env file. Any other that
-    /// it lacks is kept, because the driver may have the only copy.
+    /// Variables that the command lacks, and that would hide GPUs or the value in an env file. Any other
+    /// that it lacks is kept, because the driver may have the only copy.
     pub(super) unset: BTreeSet<String>,
 }
 
@@ -37,6 +38,10 @@ impl Variables {
     pub(super) fn of(file: &Resolved) -> Self {
         let mut found = Self::default();
         found.add("PATH");
+        found.add(VISIBLE_DEVICES);
+        if env::var_os(VISIBLE_DEVICES).is_none() {
+            found.unset.insert(VISIBLE_DEVICES.to_owned());
+        }
         let all = Inputs::from_environment().variables;
         all.keys().filter(|name| name.starts_with("OTEL_")).for_each(|name| found.add(name));
         // The journal has the values of the others.

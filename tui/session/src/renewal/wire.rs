@@ -66,9 +66,11 @@ impl Differences {
         *self == Self::default()
     }
 
-    /// True if the driver would plan with other providers than the file's.
-    pub const fn affects_plans(&self) -> bool {
-        self.has_moved || self.has_new_settings
+    /// True if the driver would plan with other providers than the file's, or with other GPUs.
+    pub fn affects_plans(&self) -> bool {
+        let has_other_gpus =
+            self.variables.iter().any(|name| name == executor_plugin::gpus::VISIBLE_DEVICES);
+        self.has_moved || self.has_new_settings || has_other_gpus
     }
 
     /// A list for the user, such as `PATH, the file's location`.

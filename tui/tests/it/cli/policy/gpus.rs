@@ -16,8 +16,15 @@ fn local(nvidia_smi: &str) -> World {
     let program = world.dir().join("nvidia-smi");
     fs::write(&program, format!("#!/bin/sh\n{nvidia_smi}\n")).unwrap();
     fs::set_permissions(program, fs::Permissions::from_mode(0o755)).unwrap();
-    world.run_under(vec!["env".into(), format!("PATH={}:/usr/bin:/bin", world.dir().display())]);
+    set_shell(&mut world, None);
     world
+}
+
+/// Gives the next commands the stand-in, and this value of `CUDA_VISIBLE_DEVICES`.
+fn set_shell(world: &mut World, visible: Option<&str>) {
+    let mut words = vec!["env".into(), format!("PATH={}:/usr/bin:/bin", world.dir().display())];
+    words.extend(visible.map(|devices| format!("CUDA_VISIBLE_DEVICES={devices}")));
+    world.run_under(words);
 }
 
 /// The devices of each workload, in the order of the slots.
@@ -55,6 +62,26 @@ fn processes_get_their_own_devices_through_an_update_and_top_measures_them() {
         refused.code != 0 && refused.err.contains("0 of 2 free; used by web-0, web-1"),
         "{refused:?}"
     );
+}
+
+#[test]
+fn the_shell_limits_the_devices_also_for_a_driver_that_runs_already() {
+    let mut world = local("for n in 0 1 2; do echo \"$n, 0, 3, 24000, GPU-a$n\"; done");
+    let plain = "[group.a]\nboot.command = 'sleep 600'\nboot.settle = '50ms'\n";
+    set_shell(&mut world, Some("2"));
+    write_v2(&world, &format!("{plain}[group.b]\n{SLEEPER}"));
+    world.expect(0, &["up", "-d", "--yes"]);
+    assert_eq!(devices(&world), ["2", "2"]);
+
+    write_v2(&world, &format!("{plain}[group.b]\ncount = 2\n{SLEEPER}"));
+    set_shell(&mut world, Some(""));
+    let refused = world.run(&["up", "-d", "--yes"]);
+    assert!(refused.code == 71 && refused.err.contains("CUDA_VISIBLE_DEVICES"), "{refused:?}");
+
+    set_shell(&mut world, Some("GPU-a1,GPU-a2"));
+    world.expect(0, &["up", "-d", "--yes"]);
+    assert_eq!(devices(&world), ["2", "2", "1"]);
+    world.expect(0, &["down", "--yes"]);
 }
 
 #[test]
