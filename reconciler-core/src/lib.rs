@@ -208,9 +208,9 @@ pub mod observed {
     };
     #[doc(hidden)]
     pub use reconciler_state::observed::{
-        GpuMemory, GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, NodeOptions,
-        NodeOptionsTable, Note, NoteKind, Respite, Second, Side, Trial, Unconfirmed, answers,
-        conditions, gateways, pages,
+        DeviceMemory, GpuMemory, GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack,
+        NodeOptions, NodeOptionsTable, Note, NoteKind, Respite, Second, Side, Trial, Unconfirmed,
+        answers, conditions, gateways, pages,
     };
 }
 
@@ -227,11 +227,11 @@ pub mod placement {
     //! provider, then the emptiest. A machine with free GPUs comes before one on which the node would
     //! have to wait for them.
 
+    #[doc(hidden)]
+    pub use reconciler_placement::loss;
     pub use reconciler_placement::{
         Forecast, Unplaced, has_data, has_slot_data, misplaced, remember_data,
     };
-    #[doc(hidden)]
-    pub use reconciler_placement::{busy_gpus, loss};
 }
 
 pub mod reconcile {

@@ -307,7 +307,12 @@ impl DockerPlugin {
 impl Gpus for DockerPlugin {
     fn memory(&self, _run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
         Box::pin(async move {
-            if self.has_local_gpus() { [(None, gpus::memory().await)].into() } else { [].into() }
+            let listed = self.provider.options.gpus.as_deref();
+            if self.has_local_gpus() {
+                [(None, gpus::memory(listed).await)].into()
+            } else {
+                [].into()
+            }
         })
     }
 

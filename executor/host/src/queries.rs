@@ -68,7 +68,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
         }
         Query::Machine => reply(executor_remote::wire::calls::this_machine()?),
         Query::Gpus => reply(gpus::survey().await),
-        Query::GpuMemory => reply(gpus::memory().await),
+        Query::GpuMemory(listed) => reply(gpus::memory(listed.as_deref()).await),
         Query::Warnings => {
             let mut all = Vec::new();
             for runner in host.in_use() {

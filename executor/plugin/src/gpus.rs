@@ -6,7 +6,7 @@ use executor_util::{
     task::spawn_blocking,
     user_command::{CommandError, UserCommand},
 };
-use reconciler_model::observed::GpuSurvey;
+use reconciler_model::observed::{DeviceMemory, GpuSurvey};
 
 use crate::traits::{NodeRef, UsageSample};
 
@@ -15,7 +15,7 @@ pub const VISIBLE_DEVICES: &str = "CUDA_VISIBLE_DEVICES";
 
 const QUERY: [&str; 3] = [
     "nvidia-smi",
-    "--query-gpu=index,utilization.gpu,memory.used,uuid",
+    "--query-gpu=index,utilization.gpu,memory.used,memory.total,uuid",
     "--format=csv,noheader,nounits",
 ];
 const UUID_PREFIX: &str = "GPU-";
@@ -30,6 +30,7 @@ struct Device {
     index: u32,
     percent: Option<u32>,
     memory_mib: Option<u64>,
+    total_mib: Option<u64>,
     uuid: String,
 }
 
@@ -96,10 +97,17 @@ fn failed(error: &CommandError) -> GpuSurvey {
     GpuSurvey::Failed(format!("nvidia-smi: {}", error.describe(str::to_owned)).into())
 }
 
-/// The MiB in use on each GPU of this machine.
-pub async fn memory() -> BTreeMap<u32, u64> {
-    let devices = query(SURVEY_TIMEOUT).await.unwrap_or_default();
-    devices.iter().filter_map(|device| Some((device.index, device.memory_mib?))).collect()
+/// The memory of each GPU of this machine, whose devices the file may have `listed`.
+pub async fn memory(listed: Option<&[u32]>) -> BTreeMap<u32, DeviceMemory> {
+    let mut found = BTreeMap::new();
+    for Device { index, memory_mib, total_mib, .. } in
+        query(SURVEY_TIMEOUT).await.unwrap_or_default()
+    {
+        if let Some(used_mib) = memory_mib {
+            found.insert(index, DeviceMemory { used_mib, total_mib, is_listed: listed.is_some() });
+        }
+    }
+    found
 }
 
 /// Adds the use of each node's own GPUs to its sample.
@@ -146,7 +154,8 @@ fn parse(line: &str) -> Option<Device> {
         index: fields.next()?.parse().ok()?,
         percent: fields.next().and_then(|field| field.parse().ok()),
         memory_mib: fields.next().and_then(|field| field.parse().ok()),
-        uuid: fields.next_back().unwrap_or_default().to_owned(),
+        total_mib: fields.next().and_then(|field| field.parse().ok()),
+        uuid: fields.next().unwrap_or_default().to_owned(),
     })
 }
 
@@ -156,7 +165,7 @@ mod tests {
 
     #[test]
     fn visible_devices_are_read_as_cuda_reads_them() {
-        let output = "0, 0, 3, GPU-aa11\n1, 0, 3, GPU-aa22\n2, 0, 3, GPU-bb33\n";
+        let output = "0, 0, 3, 9, GPU-aa11\n1, 0, 3, 9, GPU-aa22\n2, 0, 3, 9, GPU-bb33\n";
         let devices: Vec<_> = output.lines().filter_map(parse).collect();
         for (variable, expected) in [
             ("2,1", &[2, 1][..]),

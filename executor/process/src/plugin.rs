@@ -411,7 +411,7 @@ impl Usage for ProcessPlugin {
 
 impl Gpus for ProcessPlugin {
     fn memory(&self, _run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
-        Box::pin(async move { [(None, gpus::memory().await)].into() })
+        Box::pin(async move { [(None, gpus::memory(self.gpus.as_deref()).await)].into() })
     }
 
     fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {

@@ -158,7 +158,7 @@ impl Hosts {
 
 impl Gpus for Hosts {
     fn memory(&self, run: Uuid) -> BoxFuture<'_, reconciler_model::observed::GpuMemory> {
-        let ask = move |host: Host| async move { host.remote.gpu_memory(run).await };
+        let ask = move |host: Host| async move { host.remote.gpu_memory(run, host.gpus).await };
         Box::pin(async move {
             let answers = self.each(ask).await.into_iter();
             answers

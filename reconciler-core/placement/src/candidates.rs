@@ -30,6 +30,8 @@ pub(super) struct Candidate<'a> {
     barred: [Option<Rejection<'a>>; 2],
     /// The GPUs that its nodes can have without waiting, if the group is assigned any there.
     gpus: Option<u64>,
+    /// How many of those other programs are using.
+    occupied_gpus: u64,
     /// For each label to spread over, the position of its value here in [`Candidates::domains`].
     domains: Vec<Option<usize>>,
     /// The number of the group's nodes here.
@@ -117,6 +119,7 @@ impl<'a> Candidates<'a> {
             let gpus = gpu_room(observed, shape, spec, location);
             all.push(Candidate {
                 gpus: gpus.unwrap_or_default(),
+                occupied_gpus: gpus::occupied(observed, shape, (group, spec), location),
                 domains: spread.iter().map(AsRef::<str>::as_ref).map(domain).collect(),
                 account: usage.account(location),
                 location: location.clone(),
@@ -263,7 +266,7 @@ impl<'a> Candidates<'a> {
             let rejection = self.rejection(candidate, need, usage);
             let is_refused = rejection == Some(Rejection::Refused);
             (is_refused || rejection.is_none()).then_some((
-                (is_refused, self.missing_gpus(candidate, need, usage)),
+                (is_refused, self.missing_gpus(candidate, need, usage, 0)),
                 n,
                 candidate,
             ))
@@ -275,7 +278,15 @@ impl<'a> Candidates<'a> {
             } else {
                 usage.lasting_nodes(candidate.account)
             };
-            (candidate.rank, candidate.nodes.saturating_sub(own), all.saturating_sub(own), own == 0)
+            // Other programs decide between hosts, but are no reason to go to the next provider and pay.
+            let waits = self.missing_gpus(candidate, need, usage, candidate.occupied_gpus);
+            (
+                candidate.rank,
+                waits,
+                candidate.nodes.saturating_sub(own),
+                all.saturating_sub(own),
+                own == 0,
+            )
         };
         let best = open.min_by(|(a_delay, a, one), (b_delay, b, other)| {
             a_delay
@@ -292,13 +303,21 @@ impl<'a> Candidates<'a> {
         let candidate = self.all.get(best)?;
         let is_free = self.rejection(candidate, need, usage).is_none()
             && candidate.gpus.is_some()
-            && self.missing_gpus(candidate, need, usage) == 0;
+            && self.missing_gpus(candidate, need, usage, candidate.occupied_gpus) == 0;
         is_free.then_some(best)
     }
 
-    /// The number of GPUs that other nodes must give up before this one can start at `candidate`.
-    fn missing_gpus(&self, candidate: &Candidate<'_>, need: &Need<'_>, usage: &Usage<'_>) -> u64 {
+    /// The number of GPUs that other nodes must give up before this one can start at `candidate`,
+    /// if `occupied` of them are out of the question.
+    fn missing_gpus(
+        &self,
+        candidate: &Candidate<'_>,
+        need: &Need<'_>,
+        usage: &Usage<'_>,
+        occupied: u64,
+    ) -> u64 {
         let Some(room) = candidate.gpus else { return 0 };
+        let room = room.saturating_sub(occupied);
         let freed = need.freed.filter(|(account, _)| *account == candidate.account);
         let others = usage
             .gpus(candidate.account)

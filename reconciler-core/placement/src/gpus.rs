@@ -12,17 +12,15 @@ use alloc::{
 };
 
 use crate::{
-    desired::{ClusterShape, Location, NodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, Location, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId, ProviderName},
-    observed::{ClusterState, GpuSurvey, NodeRecord},
+    observed::{ClusterState, DeviceMemory, GpuSurvey, NodeRecord},
     redact::Redacted,
     util::tree::CollectTree as _,
 };
 
 /// The most devices that are derived from a `capacity`.
 const DEVICES_MAX: u32 = 1_024;
-/// A desktop or an idle driver uses less.
-const BUSY_MIB: u64 = 1_024;
 /// The number of other nodes that a wait names.
 const NAMED: usize = 4;
 
@@ -168,11 +166,23 @@ impl Holders {
         }
 
         // Programs outside the run show only in the memory that they use.
-        let memory = observed.gpus().get(&at.provider).and_then(|known| known.memory.as_ref());
-        if memory.is_none() && !observed.is_dry_run() {
+        let is_measuring =
+            observed.gpus().get(&at.provider).is_some_and(|known| known.is_measuring);
+        if is_measuring && !observed.is_dry_run() {
             return Err(format!("the GPUs of {at}: they are being measured").into());
         }
-        free.sort_by_key(|device| (users(device), used_mib(observed, &at, *device)));
+
+        // Those programs will end, so a plan must not conclude that the job waits for ever.
+        if is_job(shape, &slot.group) && !observed.is_dry_run() {
+            free.retain(|device| !is_full(memory(observed, &at, *device)));
+            if free.len() < needed as usize {
+                let amounts = format!("{needed} needed, {} of {total} free", free.len());
+                let why = "other programs use over half of the memory of the rest; to share one, list it in `gpus`";
+                return Err(format!("GPUs on {at} ({amounts}{}; {why})", used_by(held)).into());
+            }
+        }
+
+        free.sort_by_key(|device| (users(device), memory(observed, &at, *device).used_mib));
         free.truncate(needed as usize);
         free.sort_unstable();
         held.extend(free.iter().map(|device| (*device, slot.clone())));
@@ -180,27 +190,40 @@ impl Holders {
     }
 }
 
-fn used_mib(observed: &ClusterState, at: &Location, device: u32) -> u64 {
-    let memory = observed.gpus().get(&at.provider).and_then(|known| known.memory.as_ref());
-    memory.and_then(|sites| sites.get(&at.site)?.get(&device)).copied().unwrap_or(0)
+fn is_job(shape: &ClusterShape, group: &GroupId) -> bool {
+    shape.group(group).is_some_and(|group| group.policy.kind == GroupKind::Job)
 }
 
-/// A warning for each device in `spec` that a program outside the run is using.
-pub fn busy_gpus(observed: &ClusterState, slot: &LogicalNodeId, spec: &NodeSpec) -> Vec<String> {
-    let Some(at) = spec.location() else { return Vec::new() };
-    let held = Holders::of(observed).0.remove(&Machine::of(observed, spec)).unwrap_or_default();
+fn memory(observed: &ClusterState, at: &Location, device: u32) -> DeviceMemory {
+    let site = observed.gpus().get(&at.provider).and_then(|known| known.memory.get(&at.site));
+    site.and_then(|devices| devices.get(&device)).copied().unwrap_or_default()
+}
 
-    let mut warnings = Vec::new();
-    for device in spec.assigned_gpus() {
-        let mib = used_mib(observed, &at, device);
-        let is_shared = held.iter().any(|(used, user)| *used == device && user != slot);
-        if mib >= BUSY_MIB && !is_shared {
-            warnings.push(format!(
-                "no GPU is free, so {slot} gets GPU {device}, on which another program uses {mib} MiB"
-            ));
-        }
+/// A job that starts on such a device may run out of memory, or make the other program do so.
+fn is_full(memory: DeviceMemory) -> bool {
+    !memory.is_listed && memory.total_mib.is_some_and(|total| memory.used_mib > total / 2)
+}
+
+/// The number of devices at `at` that programs outside the run keep from the nodes of `group`.
+pub(super) fn occupied(
+    observed: &ClusterState,
+    shape: &ClusterShape,
+    (group, spec): (&GroupId, &NodeSpec),
+    at: &Location,
+) -> u64 {
+    if spec.shape.gpus.is_none() || !is_job(shape, group) {
+        return 0;
     }
-    warnings
+    let Devices::Listed(mut full) = Devices::at(observed, shape, at) else { return 0 };
+    full.retain(|device| is_full(memory(observed, at, *device)));
+    if full.is_empty() {
+        return 0;
+    }
+
+    let machine = Machine::of(observed, &spec.at(at));
+    let held = Holders::of(observed).0.remove(&machine).unwrap_or_default();
+    full.retain(|device| held.iter().all(|(used, _)| used != device));
+    full.len() as u64
 }
 
 fn held_by(attempt: &NodeRecord) -> Vec<u32> {

@@ -33,7 +33,7 @@ pub use eligibility::is_misplaced;
 pub use eligibility::misplaced;
 pub use forecast::{Forecast, Unplaced};
 #[doc(hidden)]
-pub use gpus::{assigns_gpus, busy_gpus};
+pub use gpus::assigns_gpus;
 pub use placer::Placer;
 #[doc(hidden)]
 pub use placer::Request;

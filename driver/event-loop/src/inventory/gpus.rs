@@ -15,14 +15,13 @@ use futures_util::future::join_all;
 use reconciler_core::{
     id::{ProviderName, Uuid},
     observed::{GpuMemory, GpuSurvey, GpuSurveys, NodeRecord, NodeStage},
-    placement::busy_gpus,
     tree::CollectTree as _,
 };
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::context::Context;
 
-/// The pause before a survey that failed is repeated.
+/// The pause before a survey is repeated, because it has failed or a node still waits.
 const RETRY_PAUSE: Duration = Duration::from_secs(15);
 
 type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;
@@ -66,8 +65,10 @@ impl Surveyor {
             return self.start(cx, names, None);
         }
 
+        // Only a new reading shows that another program has left a device, or has taken one.
         let is_due = |survey: &GpuSurvey| {
-            matches!(survey, GpuSurvey::Failed(_)) && self.retry_at <= Instant::now()
+            (matches!(survey, GpuSurvey::Failed(_)) || !self.waiting.is_empty())
+                && self.retry_at <= Instant::now()
         };
         let names = needed(&cx.controller, &Edit::None, |known| {
             known.is_empty() || known.values().any(is_due)
@@ -77,9 +78,9 @@ impl Surveyor {
         }
     }
 
-    /// Warns of attempts that have got a busy GPU. Returns true if the next assignment needs a new reading,
-    /// because an attempt has begun to wait, or one has given its memory back.
-    fn follow_attempts(&mut self, cx: &mut Context) -> bool {
+    /// True if the next assignment needs a new reading, because an attempt has begun to wait, or one has
+    /// given its memory back.
+    fn follow_attempts(&mut self, cx: &Context) -> bool {
         let cluster = cx.controller.cluster();
         let groups = cx.controller.shape().groups().filter(|group| group.spec.shape.gpus.is_some());
         let records = groups
@@ -94,24 +95,13 @@ impl Surveyor {
 
         let mut waiting = BTreeSet::new();
         let mut holding = BTreeSet::new();
-        let mut warnings = Vec::new();
         for node in attempts {
             let attempt = node.attempt.uuid;
             if !node.spec.assigned_gpus().is_empty() {
                 holding.insert(attempt);
-                if self.waiting.contains(&attempt) {
-                    warnings.extend(busy_gpus(cluster, &node.slot, &node.spec));
-                }
             } else if matches!(node.stage, NodeStage::New) {
                 waiting.insert(attempt);
             }
-        }
-
-        for warning in warnings {
-            tracing::warn!("{warning}");
-            let commit =
-                cx.controller.record_event("warning", &format!("warning: {warning}"), cx.now());
-            cx.submit(commit);
         }
 
         let is_stale = !waiting.is_subset(&self.waiting) || !self.holding.is_subset(&holding);

@@ -159,13 +159,17 @@ impl RemoteProvider {
         survey.await.unwrap_or_else(GpuSurvey::Failed)
     }
 
-    /// The MiB in use on each GPU. `None` if the host does not answer, which its survey reports.
-    pub async fn gpu_memory(&self, run: Uuid) -> Option<std::collections::BTreeMap<u32, u64>> {
+    /// The memory of each GPU. `None` if the host does not answer, which its survey reports.
+    pub async fn gpu_memory(
+        &self,
+        run: Uuid,
+        listed: Option<Vec<u32>>,
+    ) -> Option<std::collections::BTreeMap<u32, reconciler_model::observed::DeviceMemory>> {
         if self.unreachable().is_some() {
             return None;
         }
         let session = self.0.connector.session(run).await.ok()?;
-        session.call(Call::Query(Query::GpuMemory), Supplies::default()).await.ok()
+        session.call(Call::Query(Query::GpuMemory(listed)), Supplies::default()).await.ok()
     }
 
     /// The reason why the host cannot be used at present, if that is known.

@@ -221,7 +221,8 @@ pub enum Query {
     LastLines(LeaseFacts),
     Usage(Vec<NodeRef>),
     Gpus,
-    GpuMemory,
+    /// With the devices that the file lists for the host.
+    GpuMemory(Option<Vec<u32>>),
     Warnings,
     Written(Vec<Replaced>),
     Listeners(LeaseFacts, ProviderMetadata),

@@ -22,7 +22,7 @@ pub enum GpuSurvey {
 pub type GpuSurveys = BTreeMap<Option<String>, GpuSurvey>;
 
 /// A provider whose nodes are assigned GPUs.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct GpuProvider {
     /// True if its nodes run on the driver's machine.
@@ -32,20 +32,29 @@ pub struct GpuProvider {
     /// Empty until it has been asked.
     #[doc(hidden)]
     pub surveys: GpuSurveys,
-    /// `None` while it is measured again, which new nodes wait for.
-    pub memory: Option<GpuMemory>,
+    pub memory: GpuMemory,
+    /// True while the memory is measured again, which new nodes wait for.
+    pub is_measuring: bool,
 }
 
-/// The MiB in use on each device, by site.
+/// The memory of each device, by site.
 #[doc(hidden)]
-pub type GpuMemory = BTreeMap<Option<String>, BTreeMap<u32, u64>>;
+pub type GpuMemory = BTreeMap<Option<String>, BTreeMap<u32, DeviceMemory>>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct DeviceMemory {
+    pub used_mib: u64,
+    pub total_mib: Option<u64>,
+    /// True if the file lists the machine's devices, and so allows them whoever else uses them.
+    pub is_listed: bool,
+}
 
 #[doc(hidden)]
 impl ClusterState {
     /// Has the nodes of `provider` assigned their GPUs. They wait for [`Self::fold_gpus`].
     pub fn expect_gpus(&mut self, provider: ProviderName, is_local: bool, capacity: Option<u64>) {
-        let memory = Some(GpuMemory::new());
-        let unknown = GpuProvider { is_local, capacity, surveys: GpuSurveys::new(), memory };
+        let unknown = GpuProvider { is_local, capacity, ..GpuProvider::default() };
         Arc::make_mut(&mut self.gpus).insert(provider, unknown);
     }
 
@@ -65,7 +74,10 @@ impl ClusterState {
     /// Records the memory in use. `None` makes the nodes that need a GPU wait for the next reading.
     pub fn fold_gpu_memory(&mut self, provider: &ProviderName, memory: Option<GpuMemory>) {
         if let Some(known) = Arc::make_mut(&mut self.gpus).get_mut(provider) {
-            known.memory = memory;
+            known.is_measuring = memory.is_none();
+            if let Some(memory) = memory {
+                known.memory = memory;
+            }
         }
     }
 

@@ -31,7 +31,7 @@ mod scheduled;
 
 pub use cluster::{ClusterState, ProviderState};
 #[doc(hidden)]
-pub use gpus::{GpuMemory, GpuSurvey, GpuSurveys};
+pub use gpus::{DeviceMemory, GpuMemory, GpuSurvey, GpuSurveys};
 pub use group::GroupState;
 pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
 pub(crate) use listings::Sighting;

@@ -1,8 +1,8 @@
 //! Each node gets its own GPUs.
 
 use reconciler_core::{
-    desired::Amount,
-    observed::{GpuSurvey, NodeRecord},
+    desired::{Amount, GroupKind},
+    observed::{DeviceMemory, GpuSurvey, NodeRecord},
 };
 
 use super::fleet::{Fleet, Group, Host, file, name};
@@ -52,19 +52,48 @@ fn layout(fleet: &Fleet) -> String {
     fleet.records().map(word).collect::<Vec<_>>().join(" ")
 }
 
+/// Reports the MiB in use on the devices of each host. Each has 24,000.
+fn measure(fleet: &mut Fleet, [a, b]: [&[u64]; 2], is_listed: bool) {
+    let device = |used: &u64| DeviceMemory { used_mib: *used, total_mib: Some(24_000), is_listed };
+    let memory = [("a", a), ("b", b)]
+        .map(|(host, used)| (Some(host.to_owned()), (0..).zip(used.iter().map(device)).collect()));
+    fleet.state.fold_gpu_memory(&name("own"), Some(memory.into()));
+}
+
+fn job() -> Group {
+    needing(1, "train", 1).with(|group| group.policy.kind = GroupKind::Job)
+}
+
 #[test]
-fn node_gets_the_device_with_the_least_memory_in_use_and_a_warning_if_that_is_busy() {
-    for (used, expected, warnings) in [([23_900, 3], "a1", 0), ([9_000, 23_900], "a0", 1)] {
+fn node_gets_the_least_used_device_and_a_job_waits_if_that_is_over_half_full() {
+    for (group, used, is_listed, expected) in [
+        (job(), [23_900, 3], false, "a1"),
+        (job(), [12_000, 23_900], false, "a0"),
+        (job(), [12_001, 23_900], false, "-"),
+        (job().overflowing(), [12_001, 23_900], false, "-"),
+        (job(), [12_001, 23_900], true, "a0"),
+        (needing(1, "web", 1), [12_001, 23_900], false, "a0"),
+    ] {
         let mut fleet = Fleet::empty();
         survey(&mut fleet, [found(&[0, 1]), found(&[])]);
-        let memory = [(Some("a".into()), (0..).zip(used).collect())].into();
-        fleet.state.fold_gpu_memory(&name("own"), Some(memory));
-        fleet.apply(&unlimited(&[needing(1, "train", 1)]));
+        measure(&mut fleet, [&used, &[]], is_listed);
+        fleet.apply(&unlimited(&[group]));
+        assert_eq!(layout(&fleet), expected, "{used:?}, listed: {is_listed}");
+    }
+}
 
+#[test]
+fn waiting_job_takes_the_first_device_that_another_program_leaves() {
+    for (a, b, expected) in [(3, 20_000, "a0"), (20_000, 3, "b0")] {
+        let mut fleet = Fleet::empty();
+        survey(&mut fleet, [found(&[0]), found(&[0])]);
+        measure(&mut fleet, [&[20_000], &[20_000]], false);
+        fleet.apply(&unlimited(&[job()]));
+        assert_eq!(layout(&fleet), "-");
+
+        measure(&mut fleet, [&[a], &[b]], false);
+        fleet.settle();
         assert_eq!(layout(&fleet), expected);
-        let node = fleet.records().next().unwrap();
-        let found = reconciler_core::placement::busy_gpus(&fleet.state, &node.slot, &node.spec);
-        assert_eq!(found.len(), warnings, "{found:?}");
     }
 }
 
@@ -131,8 +160,7 @@ fn a_plan_finds_a_surge_without_a_spare_device() {
 
 #[test]
 fn a_waiting_trial_takes_the_first_free_device_on_any_host() {
-    let trials = needing(1, "job", 4)
-        .with(|group| group.policy.kind = reconciler_core::desired::GroupKind::Job);
+    let trials = needing(1, "job", 4).with(|group| group.policy.kind = GroupKind::Job);
     let mut fleet = up([found(&[0]), found(&[0])], &[trials]);
     assert_eq!(layout(&fleet), "a0 b0 - -");
     for slot in ["job-1", "job-3"] {

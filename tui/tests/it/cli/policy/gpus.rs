@@ -99,8 +99,21 @@ fn a_retry_leaves_a_device_that_another_program_has_filled() {
 
     world.expect(0, UP);
     assert_eq!(fs::read_to_string(world.dir().join("log")).unwrap(), "0\n1\n");
-    let events = world.expect(0, &["events"]).out;
-    assert!(events.contains("gets GPU 1, on which another program uses 2000 MiB"), "{events}");
+}
+
+#[test]
+fn a_job_waits_until_another_program_has_left_its_device() {
+    let mut world = local("cat \"$(dirname \"$0\")/usage\"");
+    let usage = world.dir().join("usage");
+    fs::write(&usage, "0, 99, 20000, 24000\n").unwrap();
+    write_v2(&world, "[group.job]\nkind = 'job'\nshape.gpus = 1\nboot.command = 'touch ran'");
+    world.drive();
+    until_true("it waits", || world.run(&["status"]).out.contains("other programs use over half"));
+    assert!(!world.dir().join("ran").exists());
+
+    fs::write(&usage, "0, 0, 3, 24000\n").unwrap();
+    until_true("it runs", || world.dir().join("ran").exists());
+    world.expect(0, &["down", "--yes"]);
 }
 
 #[test]
