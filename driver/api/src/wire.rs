@@ -1,14 +1,17 @@
 //! Request bodies and query strings of the API. The path carries their version.
 
+use std::collections::BTreeMap;
+
 use driver_protocol::{
     Change, Consent, Refusal,
     released::{self, Edit, FleetEdit},
     requester::Requester,
 };
 use reconciler_core::{
-    id::{Generation, PassNumber, PlanHash},
+    id::{Generation, GroupId, PassNumber, PlanHash},
     plan::DeleteVolumes,
     release::VariablesEdit,
+    time::Millis,
     volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
@@ -51,6 +54,8 @@ pub(crate) struct ApplyCall {
     pub(super) variables: Option<Box<VariablesEdit>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ends_dev: Option<driver_protocol::DevEnd>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) stop_graces: BTreeMap<GroupId, Millis>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
@@ -102,6 +107,7 @@ impl TryFrom<PlanCall> for Change {
 impl ApplyCall {
     pub(crate) fn new(change: Change, consent: Consent, source: Requester) -> Self {
         let ends_dev = change.ends_dev;
+        let stop_graces = change.stop_graces.clone();
         let PlanCall {
             edit,
             delete_volumes,
@@ -121,6 +127,7 @@ impl ApplyCall {
             move_volume,
             variables,
             ends_dev,
+            stop_graces,
             hash,
             since,
             source,
@@ -137,6 +144,7 @@ impl ApplyCall {
             move_volume,
             variables,
             ends_dev,
+            stop_graces,
             hash,
             since,
             source,
@@ -151,7 +159,7 @@ impl ApplyCall {
             variables,
         }
         .try_into()?;
-        Ok((Change { ends_dev, ..change }, Consent { hash, since }, source))
+        Ok((Change { ends_dev, stop_graces, ..change }, Consent { hash, since }, source))
     }
 }
 

@@ -44,6 +44,16 @@ pub(super) fn workdirs(
     }
 }
 
+/// Gives the groups that have data the time to save it, unless they set `stop_grace`.
+pub(super) fn stop_graces(groups: &mut [ParsedGroup<'_>]) {
+    for parsed in groups.iter_mut().filter(|parsed| parsed.group.spec.declares_data()) {
+        if parsed.table(&["boot"]).raw("stop_grace").is_none() {
+            let policy = parsed.policy_mut();
+            policy.stop_grace = policy.stop_grace_with_data();
+        }
+    }
+}
+
 /// Adds the time of a setup, and the longest boot time of its providers' machines, to the time limits
 /// that a group does not set.
 pub(super) fn boot_times(

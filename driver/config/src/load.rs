@@ -299,6 +299,7 @@ fn root_settings(
     defaults::boot_times(&providers, registry, &mut parsed);
     let file = Declarations { root, version, providers: &providers, base_dir: base_dir(source) };
     let mut resources = resources::read(&file, &mut parsed, out);
+    defaults::stop_graces(&mut parsed);
     driver_sections::job::read(&mut parsed, (&providers, registry), &mut resources, out);
     driver_sections::provider_settings::pass_to_clusters(&file, &mut parsed, &mut resources);
     driver_sections::autoscale::check(&parsed, &resources, &providers, out);

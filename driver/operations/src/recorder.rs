@@ -166,7 +166,12 @@ impl Recorder {
     pub fn record_all(&mut self, cluster: &mut ClusterState, commit: &mut Commit) -> usize {
         let (events, now) = (cluster.take_notes(), commit.at);
         for notice in std::mem::take(&mut self.notices) {
-            self.record(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
+            let subject = Subject::Slot(notice.slot.clone());
+            self.record(subject.clone(), notice.kind, &notice.text, now, commit);
+            if notice.kind == Notice::KILLED && may_lose_data(cluster, &notice.slot) {
+                let text = "killed before it had ended, so its data may not be saved";
+                self.record(subject, Notice::UNSAVED, text, now, commit);
+            }
         }
         self.notifications.add_events(&events, cluster, now);
         let failures = events.iter().filter(|event| event.what.is_failure()).count();
@@ -278,4 +283,12 @@ fn pass_row(view: &PassView) -> PassRow {
         failures: view.failures,
         micros: view.micros,
     }
+}
+
+/// True if `slot` has a volume or slot data, and its file does not ask for an immediate kill.
+fn may_lose_data(cluster: &ClusterState, slot: &LogicalNodeId) -> bool {
+    let mut attempts = cluster.record(slot).into_iter().flat_map(|record| record.attempts());
+    attempts.any(|node| {
+        (node.spec.declares_data() || node.reported_data()) && node.policy.stop_grace.get() > 0
+    })
 }

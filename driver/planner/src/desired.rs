@@ -159,8 +159,26 @@ impl Desired {
         old
     }
 
+    /// A person who has raised `stop_grace` in the file expects the next stop to use it.
+    fn lengthen_stops(&mut self, change: &Change, before: &ClusterShape, commit: &mut Commit) {
+        if self.shape.generation == before.generation {
+            return;
+        }
+        for (name, grace) in &change.stop_graces {
+            if self.shape.group(name).is_some_and(|group| group.policy.stop_grace < *grace) {
+                let shape = self.shape.with_slots(name, |group| {
+                    Arc::make_mut(&mut group.policy).lengthen_stop(*grace);
+                });
+                let origin = shape.origin().clone();
+                self.shape = Arc::new(shape);
+                self.set_origin(origin, commit);
+            }
+        }
+    }
+
     /// Adds to the origin what the options of `change` mean. `before` is the shape that it has replaced.
     pub fn note_options(&mut self, change: &Change, before: &ClusterShape, commit: &mut Commit) {
+        self.lengthen_stops(change, before, commit);
         let mut origin = self.shape.origin().clone();
 
         // The end of `dev` is its `down`, after which nothing of a failed deploy is left to show.

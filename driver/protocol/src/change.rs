@@ -9,6 +9,7 @@ use reconciler_core::{
     orphan::OrphanAction,
     plan::DeleteVolumes,
     release::{ReleaseNote, VariablesEdit},
+    time::Millis,
     volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,8 @@ pub struct Change {
     pub override_maintenance: Option<String>,
     /// Set if `dev` stops what it has started. No log and no volume is deleted then.
     pub ends_dev: Option<DevEnd>,
+    /// The `stop_grace` of groups in the caller's file, which may not be applied. A longer one counts.
+    pub stop_graces: BTreeMap<GroupId, Millis>,
     /// The rights of the caller. They are not sent: the driver takes them from the credential.
     pub rights: Rights,
 }
@@ -63,6 +66,7 @@ impl From<Edit> for Change {
             delete_volumes: DeleteVolumes::None,
             override_maintenance: None,
             ends_dev: None,
+            stop_graces: BTreeMap::new(),
             rights: Rights::Full,
         }
     }

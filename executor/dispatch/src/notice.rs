@@ -25,6 +25,10 @@ impl Notice {
     /// The kind of the event for a workload that got SIGKILL after its grace period.
     pub const KILLED: &str = "killed";
 
+    /// The kind of the event that follows if that workload had a volume or slot data.
+    #[doc(hidden)]
+    pub const UNSAVED: &str = "unsaved";
+
     /// The kind of the event for a node that was stopped while connections to it were in use.
     #[doc(hidden)]
     pub const CUT_OFF: &str = "cut-off";

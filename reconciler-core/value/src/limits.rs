@@ -56,6 +56,9 @@ pub const ENDPOINT_TIMEOUT: Millis = Millis::from_secs(300);
 pub const BOOTSTRAP_TIMEOUT: Millis = Millis::from_secs(300);
 /// The default time between the stop signal and SIGKILL.
 pub const STOP_GRACE_DEFAULT: Millis = Millis::from_secs(10);
+/// The same for a node with a volume or slot data.
+#[doc(hidden)]
+pub const STOP_GRACE_WITH_DATA: Millis = Millis::from_secs(60);
 /// Longest rate-limit delay that is honoured. A longer one is shortened to this.
 pub const PAUSE_MAX: Millis = Millis::from_secs(3_600);
 /// How far apart two complete listings must be to prove together that a lease is gone.

@@ -29,11 +29,16 @@ impl Client {
     #[doc(hidden)]
     pub async fn confirm(
         &self,
-        change: Change,
+        mut change: Change,
         consent: Consent,
         source: Requester,
     ) -> Result<Accepted, RequestError> {
         self.refuse_unknown_keys(&change).await?;
+        // An earlier driver would refuse the field, and nothing may refuse `down`.
+        if !change.stop_graces.is_empty() && self.predates("0.2.0").await? {
+            change.stop_graces.clear();
+        }
+
         let needed = Needed::by(&change);
         match self.change("/v1/apply", &ApplyCall::new(change, consent, source)).await {
             Ok(accepted) => Ok(accepted),

@@ -107,7 +107,7 @@ impl Client {
     }
 
     /// True if the driver is older than `release`, which is 0.1.2 or later.
-    async fn predates(&self, release: &str) -> Result<bool, RequestError> {
+    pub(super) async fn predates(&self, release: &str) -> Result<bool, RequestError> {
         // Only this route tells 0.1.2 from the releases before it, which report the same version.
         match self.get(Features::PATH).await {
             Err(error) if error.code() == Some(&RefusalCode::NoRoute) => return Ok(true),

@@ -67,3 +67,17 @@ fn invalid_keys_are_refused() {
         assert_one_problem(&(JOB.replace("'job'", "'service'") + lines), words);
     }
 }
+
+#[test]
+fn a_group_with_data_has_a_minute_to_stop() {
+    for (lines, seconds) in [
+        ("", 10),
+        ("boot.env.DB = '{data}/db'", 60),
+        ("boot.env.DB = '{data}/db'\nboot.stop_grace = '10s'", 10),
+        ("boot.env.DB = '{data}/db'\npolicy.timeouts.cancel = '50s'", 25),
+    ] {
+        let shape = checked_with_hosts(&format!("{JOB}{lines}")).unwrap().shape;
+        let grace = shape.groups().next().unwrap().policy.stop_grace;
+        assert_eq!(grace.get(), seconds * 1_000, "{lines}");
+    }
+}

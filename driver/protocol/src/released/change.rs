@@ -288,6 +288,7 @@ impl TryFrom<Change> for crate::Change {
             delete_volumes,
             override_maintenance,
             ends_dev: None,
+            stop_graces: BTreeMap::new(),
             rights: crate::Rights::Full,
         })
     }

@@ -51,6 +51,8 @@ defects! {
     DrainIsCordon => "drained-host-empty",
     /// A single-writer volume is read as a shared one.
     AccessIgnored => "single-writer",
+    /// The writer of a volume gets the `stop_grace` of a node without data.
+    GraceShortened => "writer-has-time",
     /// A provider reports a tenth of a lease's price.
     PriceUnderstated => "hourly-limit",
     /// A new driver loses the spend.

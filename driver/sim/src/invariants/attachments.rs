@@ -2,7 +2,7 @@
 
 use checkpoint::store::ResourceStore as _;
 use reconciler_core::{
-    effect::CommandKind,
+    effect::{Action, CommandKind, NodeManagerCommand},
     id::ResourceId,
     resource::{ResourceAction, ResourceRecord, ResourceState},
 };
@@ -136,4 +136,23 @@ pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     })?;
     let left = records.iter().find(|it| controller.shape().origin().down && !it.holds_data());
     left.map_or(Ok(()), |left| Err(format!("{} is left although the run is down", left.id)))
+}
+
+pub(crate) fn writer_has_time(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    // The further keys of `edits` include `stop_grace`.
+    let Some(setup) = sim.setup().filter(|setup| setup.edits.is_none()) else { return Ok(()) };
+
+    for intent in &written.commit.intents {
+        let Action::Command(NodeManagerCommand::CancelBootstrap { grace, .. }) = &intent.action
+        else {
+            continue;
+        };
+        let is_writer = setup.writer.as_deref() == Some(intent.slot.group.as_str());
+        sim.coverage.count_if(is_writer);
+        unless(is_writer && grace.get() < 60_000, || {
+            format!("{} has only {grace} to stop", intent.slot)
+        })?;
+    }
+    Ok(())
 }

@@ -290,7 +290,7 @@ const OF_TRAFFIC: [Invariant; 3] = [
 ];
 
 /// The invariants of a script with a setup.
-const OF_SETUP: [Invariant; 22] = [
+const OF_SETUP: [Invariant; 23] = [
     invariant(
         "starts-together",
         "jobs",
@@ -356,6 +356,12 @@ const OF_SETUP: [Invariant; 22] = [
         "ownership",
         "a single-writer volume never has two writers",
         placement::single_writer,
+    ),
+    invariant(
+        "writer-has-time",
+        "ownership",
+        "a node that writes to a volume has a minute to stop, unless its file says otherwise",
+        attachments::writer_has_time,
     ),
     invariant(
         "one-off-removed",

@@ -358,22 +358,34 @@ impl ConfigFile {
             add(&format!("policy.probes.{kind} = {{ {probe} }}"));
         }
         if setup.writer.as_ref() == Some(name) {
-            let is_shared = self.defect == Some(Defect::AccessIgnored);
-            let mount =
-                if self.defect == Some(Defect::WriterUnlisted) { "data:ro" } else { "data" };
-            add(&format!("boot.volumes = ['{mount}']\n[volume.data]"));
-            add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
-            if provider == OWN {
-                add(&format!("host = '{}'", super::volume_moves::FIRST_HOST));
-            }
-            if setup.backups {
-                let stops = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
-                let stop = if stops { ", stop = true" } else { "" };
-                add(&format!(
-                    "backup = {{ schedule = '{}', to = 'backups', keep = 1{stop} }}",
-                    cron(30)
-                ));
-            }
+            text.push_str(&self.writer_text(provider));
+        }
+        text
+    }
+
+    /// The last keys of the group that writes to the volume, and the table of that volume.
+    fn writer_text(&self, provider: &str) -> String {
+        let setup = &self.setup;
+        let mut text = String::new();
+        let mut add = |line: &str| writeln!(text, "{line}").unwrap_or_default();
+
+        if self.defect == Some(Defect::GraceShortened) {
+            add("boot.stop_grace = '10s'");
+        }
+        let is_shared = self.defect == Some(Defect::AccessIgnored);
+        let mount = if self.defect == Some(Defect::WriterUnlisted) { "data:ro" } else { "data" };
+        add(&format!("boot.volumes = ['{mount}']\n[volume.data]"));
+        add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
+        if provider == OWN {
+            add(&format!("host = '{}'", super::volume_moves::FIRST_HOST));
+        }
+        if setup.backups {
+            let stops = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
+            let stop = if stops { ", stop = true" } else { "" };
+            add(&format!(
+                "backup = {{ schedule = '{}', to = 'backups', keep = 1{stop} }}",
+                cron(30)
+            ));
         }
         text
     }

@@ -189,6 +189,12 @@ fn a_job_outlives_its_machine_but_not_its_own_crash() {
 }
 
 #[test]
+fn the_writer_of_a_volume_has_a_minute_to_stop() {
+    let steps = json!([[20, {"revise": ["web", 1]}]]);
+    assert_found("grace-shortened", script(&json!({}), &json!({"writer": "web"}), &steps));
+}
+
+#[test]
 fn defects_of_trials_are_found() {
     let setup = json!({"training": ["rented", 2], "at-once": 1, "stop-after": 60});
     let steps = json!([[30, {"exit": ["train-0", 0]}], [60, {"revise": ["train", 1]}]]);

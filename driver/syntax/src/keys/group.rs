@@ -225,7 +225,7 @@ tables! {
         #[sample(Invisible, "group.web.boot.scratch = ['sessions']")]
         scratch("0.2.0", Plain, Restored, ALL): Several(&Text)
             => Settings(|settings| list(&settings.scratch)),
-        /// The time from the stop signal to SIGKILL. Default: 10s.
+        /// The time from the stop signal to SIGKILL. Default: 60s with a volume or slot data, and otherwise 10s.
         stop_grace("0.1.0", Plain, Restored, ALL): Duration
             => Policy(|policy| duration(policy.stop_grace)),
         /// The name or number of the stop signal. Default: `TERM`, or the image's.

@@ -124,6 +124,16 @@ pub struct NodeSpec {
 }
 
 impl NodeSpec {
+    /// True if it names `{data}`, or a volume or a path of its host that it may write to.
+    #[doc(hidden)]
+    pub fn declares_data(&self) -> bool {
+        let container = self.container();
+        self.boot.uses_data()
+            || container.has_data_mount()
+            || container.has_writable_bind()
+            || self.volume_mounts().iter().any(|mount| !mount.read_only)
+    }
+
     /// The spec as a canonical value, from which the revision is computed.
     pub fn canon(&self) -> Canon {
         Canon::object([

@@ -133,6 +133,21 @@ impl Default for Policy {
 }
 
 impl Policy {
+    /// The default `stop_grace` of a node with data. It leaves half of the `cancel` timeout for the kill.
+    #[doc(hidden)]
+    pub fn stop_grace_with_data(&self) -> Millis {
+        Millis::new(self.timeouts.cancel.get() / 2)
+            .clamp(limits::STOP_GRACE_DEFAULT, limits::STOP_GRACE_WITH_DATA)
+    }
+
+    /// Raises `stop_grace` to `grace`, and the `cancel` timeout by as much as the stop then needs.
+    #[doc(hidden)]
+    pub fn lengthen_stop(&mut self, grace: Millis) {
+        let needed = grace.get().saturating_add(limits::STOP_GRACE_DEFAULT.get());
+        self.stop_grace = self.stop_grace.max(grace);
+        self.timeouts.cancel = self.timeouts.cancel.max(Millis::new(needed));
+    }
+
     /// The policy as a canonical value, which enters the plan hash.
     pub fn canon(&self) -> Canon {
         let (restart, timeouts) = (&self.restart, &self.timeouts);

@@ -8,7 +8,10 @@ use driver_protocol::{
     Accepted, Consent, Edit, Frontend, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind,
     Requester,
 };
-use reconciler_core::id::{Fence, Generation, PlanHash};
+use reconciler_core::{
+    id::{Fence, Generation, PlanHash},
+    plan::DeleteVolumes,
+};
 use tokio::time::Instant;
 use tui_session::{
     args::{flags::ApplyFlags, hash::HashPrefix},
@@ -340,7 +343,7 @@ async fn apply_and_wait(
             "levelhead driver -d"
         }));
     }
-    let kills = Kills::new();
+    let mut kills = Kills::new();
     let checked = Box::pin(async {
         domain_checks::before(&session.link, &edit).await;
         Deploy::begin(request, &session.link, &edit).await
@@ -407,6 +410,7 @@ async fn apply_and_wait(
         return Ok(exit);
     }
     let goal = wait::Goal { generation, plan: shown.plan };
+    kills.deletes_data = !deletion.is_empty() || *request.delete_volumes == DeleteVolumes::All;
     if deletion.is_empty() {
         return wait::run(request, session, &edit, goal, stops, kills, deploy).await;
     }

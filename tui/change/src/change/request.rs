@@ -1,7 +1,9 @@
 //! The state that planning, applying and waiting share.
 
+use std::collections::BTreeMap;
+
 use driver_protocol::{Change, ChangeKind, Edit, Plan, Refusal};
-use reconciler_core::plan::DeleteVolumes;
+use reconciler_core::{id::GroupId, plan::DeleteVolumes, time::Millis, tree::CollectTree as _};
 use tui_session::{args::flags::ApplyFlags, context::Context, output::exit::Failure};
 
 use super::deadline::Deadline;
@@ -38,8 +40,26 @@ impl<'c> ChangeRequest<'c> {
         Change {
             delete_volumes: self.delete_volumes.clone(),
             override_maintenance: self.flags.override_maintenance.clone(),
+            stop_graces: self.stop_graces(edit),
             ..edit.clone().into()
         }
+    }
+
+    /// The file's grace periods, for an edit that stops nodes without applying the file.
+    fn stop_graces(&self, edit: &Edit) -> BTreeMap<GroupId, Millis> {
+        let stops = matches!(
+            edit,
+            Edit::Down
+                | Edit::Stop { .. }
+                | Edit::Restart { .. }
+                | Edit::RollingRestart { .. }
+                | Edit::Counts { .. }
+        );
+        if !stops {
+            return BTreeMap::new();
+        }
+        let groups = self.context.loaded.shape.groups();
+        groups.map(|group| (group.group.clone(), group.policy.stop_grace)).collect_tree()
     }
 
     /// True if [`Self::asks_only_if_costly`] lets `plan` pass.

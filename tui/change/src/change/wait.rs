@@ -133,7 +133,7 @@ pub(super) async fn run(
                 drop(progress);
                 let concluding =
                     conclude(request, session, edit, plan, &view, stops, deploy.as_ref());
-                return Box::pin(concluding).await;
+                return Box::pin(concluding).await.map(|exit| kills.judge(exit));
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
             // one.

@@ -276,7 +276,7 @@ fn a_shared_volume_and_a_caller_follow_the_release() {
         network.inner = {{}}
         volume.static = {{ access = 'shared', files_from = 'app' }}
         [template.both]
-        boot = {{ volumes = ['static:/static'], networks = ['inner'], stop_grace = '100ms' }}
+        boot = {{ volumes = ['static:/static'], networks = ['inner'], init = true }}
         policy.update = {{ observation = '0s', max_surge = 1 }}
         [group.app]
         extends = 'both'

@@ -32,7 +32,7 @@ use super::{
     hooks, job,
     next_step::by_stage,
     place, probes,
-    run_state::{finishes_stop, is_behind, powered, runs_again},
+    run_state::{finishes_stop, is_behind, lengthens_stop, powered, runs_again},
     scheduled::{self, Need},
     trials, unreachable,
 };
@@ -391,6 +391,10 @@ fn begins_delete(
 ) -> Option<Decision> {
     if record.deletion.is_some() {
         return None;
+    }
+
+    if let Some(retune) = lengthens_stop(record, group) {
+        return Some(retune);
     }
 
     let Some(wanted) = wanted else {

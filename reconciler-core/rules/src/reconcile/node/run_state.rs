@@ -4,7 +4,7 @@
 //! restart one at a time, and only while every other node of the group is ready. A restart waits
 //! for the restarts and updates of the groups that it depends on.
 
-use alloc::sync::Arc;
+use alloc::{boxed::Box, sync::Arc};
 
 use super::{
     admission::occupied,
@@ -13,12 +13,14 @@ use super::{
     serving_count::to_serve,
 };
 use crate::{
-    desired::{GroupKind, HookPoint, RunNodeGroupSpec},
+    desired::{GroupKind, HookPoint, LogicalNodeSpec, RunNodeGroupSpec},
     effect::NodeManagerCommand,
     fold::Transition,
     id::Uuid,
+    limits,
     observed::{DeleteReason, GroupState, NodeRecord, NodeStage, Remains},
     reconcile::{explain::reason::Rule, rollout::replace, wait::Obstacle},
+    time::Millis,
 };
 
 /// True if the workload was started before the slot's latest restart request.
@@ -167,6 +169,30 @@ pub(crate) fn cancel(record: &NodeRecord) -> Option<Decision> {
         lease: lease.clone(),
         session,
         workload: workload.clone(),
-        grace: record.policy.stop_grace,
+        grace: grace(record),
     }))
+}
+
+/// The file's default covers the data that it names. Only a provider finds the rest, such as an image's volumes.
+fn grace(record: &NodeRecord) -> Millis {
+    let is_default = record.policy.stop_grace == limits::STOP_GRACE_DEFAULT;
+    if is_default && record.reported_data() && !record.spec.declares_data() {
+        record.policy.stop_grace_with_data()
+    } else {
+        record.policy.stop_grace
+    }
+}
+
+/// Gives a node that is to be replaced or removed the longer `stop_grace` of its group first.
+pub(crate) fn lengthens_stop(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Decision> {
+    let desired = group.desired?;
+    let stays = record.revision == desired.revision && record.slot.index < desired.count;
+    if desired.policy.stop_grace <= record.policy.stop_grace || stays || !record.may_run() {
+        return None;
+    }
+
+    let mut policy = Arc::clone(&record.policy);
+    Arc::make_mut(&mut policy).lengthen_stop(desired.policy.stop_grace);
+    let spec = group.shape.stamp(desired, record.slot.clone(), record.born, record.attempt.ordinal);
+    Some(Decision::Move(Transition::Retune(Box::new(LogicalNodeSpec { policy, ..spec }))))
 }

@@ -303,7 +303,7 @@ impl ClusterShape {
         })
     }
 
-    /// The same generation, in which `edit` has changed the count or the power of `group`.
+    /// The same generation, in which `edit` has changed the count, the power or the policy of `group`.
     #[must_use]
     pub fn with_slots(&self, group: &GroupId, edit: impl Fn(&mut RunNodeGroupSpec)) -> Self {
         self.with_each([group], edit)

@@ -62,6 +62,46 @@ fn sigkill_after_the_grace_period_is_reported() {
     }
 }
 
+/// Declares a program with slot data that needs a second to save, and then adds a line to `saves`.
+fn declare_slow_saver(world: &World, keys: &str) {
+    let dir = world.dir().display();
+    let script = format!(
+        "trap 'sleep 1; echo >>{dir}/saves; exit' TERM; touch {{data}}/db {dir}/up; sleep 120 & wait"
+    );
+    world.write(&format!(
+        "[group.db]\ncount = 1\nboot.command = ['sh', '-c', \"{script}\"]\nboot.settle = '50ms'\n\
+         policy.update.observation = '0s'\n{keys}\n"
+    ));
+}
+
+/// Starts that program with a grace period that is too short.
+fn start_slow_saver() -> World {
+    let world = World::new("");
+    declare_slow_saver(&world, "boot.stop_grace = '100ms'");
+    world.expect(0, &["up", "--yes"]);
+    until_true("it handles SIGTERM", || world.dir().join("up").exists());
+    world
+}
+
+#[test]
+fn every_stop_uses_the_longer_grace_period_of_the_file() {
+    for verb in ["down", "stop db", "scale db=0", "up"] {
+        let world = start_slow_saver();
+        declare_slow_saver(&world, "boot.env.VERSION = '2'");
+        let words: Vec<_> = verb.split(' ').chain(["--yes"]).collect();
+        world.expect(0, &words);
+        assert!(world.dir().join("saves").exists(), "{verb}");
+    }
+}
+
+#[test]
+fn kill_of_a_node_with_data_is_no_success() {
+    let world = start_slow_saver();
+    let down = world.expect(72, &["down", "--yes"]);
+    assert!(down.err.contains("the data of db-0 may not have been saved"), "{down:?}");
+    world.expect(0, &["down", "--yes"]);
+}
+
 #[test]
 fn agent_applies_the_stop_settings_and_leaves_no_process() {
     let mut host = Host::new(false);

@@ -85,7 +85,11 @@ impl ClusterShape {
                 .into_iter()
                 .all(|kind| self.declared_probe(new, kind) == live.declared_probe(old, kind));
             let changes_form = live.needs_driver(old).is_some() != self.needs_driver(new).is_some();
-            let needs_more_grace = new.policy.stop_grace > old.policy.stop_grace;
+            // Pods that began before the default for data keep their grace period.
+            let gets_default = new.spec.declares_data()
+                && old.policy.stop_grace == crate::limits::STOP_GRACE_DEFAULT
+                && new.policy.stop_grace == new.policy.stop_grace_with_data();
+            let needs_more_grace = new.policy.stop_grace > old.policy.stop_grace && !gets_default;
             let has_same_restarts = restarts_on_liveness(new) == restarts_on_liveness(old);
             if !has_same_probes || changes_form || needs_more_grace || !has_same_restarts {
                 edited.push(&old.group);
