@@ -99,6 +99,9 @@ pub struct Resolved {
     pub files: Vec<PathBuf>,
     /// The value of `on_edit`.
     pub on_edit: OnEdit,
+    /// True if the file sets `confirm`. Without the key, it depends on the driver whether a save is applied.
+    #[doc(hidden)]
+    pub has_confirm: bool,
     /// The `[store]` table.
     pub store: StoreConfig,
     /// The problems that leave the file valid, such as a literal credential.
@@ -221,6 +224,7 @@ pub(super) fn validate<'d>(
                     loaded: Loaded { digest: document.digest(), ..loaded },
                     variables: document.variables(),
                     files: document.files(),
+                    has_confirm: root.text("confirm", &mut Report::default()).is_some(),
                     builds,
                     watches,
                     syncs,

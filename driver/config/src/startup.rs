@@ -77,6 +77,7 @@ impl Startup {
             driver: crate::driver_host::DriverHost::default(),
             variables: BTreeMap::new(),
             files: Vec::new(),
+            has_confirm: true,
             on_edit: OnEdit::Merge,
             store,
             warnings: Vec::new(),

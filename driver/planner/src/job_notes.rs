@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     effect::CommandKind,
@@ -203,12 +202,4 @@ pub(crate) fn resume_notes(
         notes.push((name.clone(), note));
     }
     notes
-}
-
-/// Refuses a plan that nobody has seen, if it destroys such results.
-pub(crate) fn check_reload(plan: &LifecyclePlan, cluster: &ClusterState) -> Result<(), Refusal> {
-    destroyed(plan, cluster).find(|record| is_unsaved(record)).map_or(Ok(()), |record| {
-        let text = format!("it would destroy the unfetched files of {}; save them with `levelhead cp`, and run `levelhead up`", record.slot);
-        Err(refuse(RefusalKind::Forbidden, text))
-    })
 }

@@ -130,6 +130,15 @@ impl Driver {
         self
     }
 
+    /// Makes a change of the watched file wait for a confirmation, unless the file says
+    /// `confirm = "auto"`. Call it after [`Self::watching`].
+    #[must_use]
+    #[doc(hidden)]
+    pub const fn following_only_if_auto(mut self) -> Self {
+        self.event_loop.follow_only_if_auto();
+        self
+    }
+
     /// Is set if the driver has ended because its server comes from a snapshot.
     #[doc(hidden)]
     pub fn early_end(&self) -> Arc<OnceLock<EarlyEnd>> {

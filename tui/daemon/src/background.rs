@@ -18,7 +18,7 @@ use tui_session::{
     background::{
         claim,
         control::{BackgroundDriver, Request, Requests, other_driver, stop_hint},
-        launcher::Launcher,
+        launcher::{Launcher, Starter},
     },
     context::Context,
     logging,
@@ -56,6 +56,9 @@ pub struct BackgroundFlags {
     /// Exit when stdin closes.
     #[arg(long, hide = true, requires = "launched")]
     tied: bool,
+    /// Apply a saved file only if it says `confirm = "auto"`.
+    #[arg(long, hide = true, requires = "launched")]
+    of_change: bool,
     /// Start as a standby if another driver leads, or if the disk is full.
     #[arg(long, hide = true, requires = "launched")]
     may_stand_by: bool,
@@ -79,8 +82,9 @@ pub async fn run(context: &Context, flags: BackgroundFlags, pace: Duration) -> O
     };
     let guard = logging::start(&context.paths, &context.loaded.shape, None)?;
     let stops = StopSignals::listen_with_hangup()?;
+    let starter = if flags.of_change { Starter::Change } else { Starter::Driver };
     let mut process =
-        Background { context, stops, requests: None, parent, stop: None, restart: None };
+        Background { context, starter, stops, requests: None, parent, stop: None, restart: None };
     let reason = Box::pin(supervise(&mut process, flags, pace)).await?;
     let Some(mut restart) = process.restart else { return Ok(exit_of(reason)) };
     restart.handover.is_tied = process.parent.is_tied;
@@ -150,6 +154,7 @@ struct Parent {
 /// The state of a background driver that lasts from one term to the next.
 struct Background<'a> {
     context: &'a Context,
+    starter: Starter,
     stops: StopSignals,
     /// Set once the driver has started.
     requests: Option<Requests>,
@@ -215,7 +220,12 @@ impl Process for Background<'_> {
 
     async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure> {
         self.settle()?;
-        let Self { context, stops, requests, parent, stop, restart } = self;
+        let Self { context, starter, stops, requests, parent, stop, restart } = self;
+        let driver = match starter {
+            Starter::Driver => driver,
+            Starter::Change => driver.following_only_if_auto(),
+        };
+
         tracing::info!(run = %context.loaded.shape.run, "supervising the run in the background");
         let (handle, renewals) = (driver.handle(), Renewals::listen(context, true));
         let early_end = driver.early_end();
@@ -314,8 +324,8 @@ pub(super) fn replacement(context: &Context) -> Option<String> {
 }
 
 /// Starts a background driver without applying the file first.
-pub async fn start(context: &Context, pace: Duration) -> Outcome {
-    let launcher = Launcher::new(false);
+pub async fn start(context: &Context, starter: Starter, pace: Duration) -> Outcome {
+    let launcher = Launcher::new(starter, false);
     if let Some(cluster) = context.cluster()? {
         return start_candidate(context, &cluster, &launcher, pace).await;
     }

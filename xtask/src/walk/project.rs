@@ -222,7 +222,7 @@ impl Project {
              boot.setup = 'sh app.sh setup'
              boot.env.WALK_DB = '{{service:db}}'",
             uuid = self.uuid,
-            confirm = if self.waits_for_up { "confirm = 'manual'" } else { "" },
+            confirm = if self.waits_for_up { "confirm = 'manual'" } else { "confirm = 'auto'" },
             atomic = if self.is_atomic { "" } else { "deploy.atomic = false" },
             machines = machines.tables(),
             provider = machines.provider(),

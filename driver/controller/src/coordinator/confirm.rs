@@ -95,7 +95,8 @@ impl Controller {
         checks: Checks,
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
-        let approval = self.planner.review_file(self.state(), edit, source, checks, now)?;
+        let file = (edit, self.desired.file_digest().is_none());
+        let approval = self.planner.review_file(self.state(), file, source, checks, now)?;
         // Every other check comes first, so that a fault is reported long before the window opens.
         if matches!(approval, Approval::Approved { .. })
             && let Some(commit) = self.defer_file(edit, now)

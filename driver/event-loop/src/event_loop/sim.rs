@@ -16,6 +16,11 @@ impl EventLoop {
         self.resources.set_service_handler(handler);
     }
 
+    /// The reason that the saved file was refused, as `status` shows it.
+    pub fn file_problem(&self) -> Option<&str> {
+        self.reload.problem()
+    }
+
     pub const fn controller(&self) -> &Controller {
         &self.cx.controller
     }

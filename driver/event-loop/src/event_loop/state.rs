@@ -147,6 +147,11 @@ impl EventLoop {
         self.reload.ask_first();
     }
 
+    /// See `Driver::following_only_if_auto`.
+    pub const fn follow_only_if_auto(&mut self) {
+        self.reload.follow_only_if_auto();
+    }
+
     /// See `Driver::planning_under`.
     pub const fn plan_under(&mut self, fence: reconciler_core::id::Fence) {
         self.cx.controller.plan_under(fence);

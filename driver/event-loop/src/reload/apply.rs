@@ -103,6 +103,19 @@ impl Reload {
         self.unasked = if self.is_waiting { Unasked::None } else { Unasked::First };
     }
 
+    /// See `Driver::following_only_if_auto`.
+    pub(crate) const fn follow_only_if_auto(&mut self) {
+        if let Some(file) = &mut self.file {
+            file.follow_only_if_auto();
+        }
+    }
+
+    /// The reason that the last content was refused.
+    #[cfg(feature = "sim")]
+    pub(crate) fn problem(&self) -> Option<&str> {
+        self.file.as_ref()?.problem()
+    }
+
     /// The paths to watch, which change with the file's content.
     pub(crate) fn files(&self) -> Option<watch::Receiver<Vec<PathBuf>>> {
         self.file.as_ref().map(WatchedConfig::files)

@@ -20,6 +20,8 @@ pub(crate) enum Loader {
 /// One reading of a watched file.
 pub(super) struct Reading {
     pub(super) content: Content,
+    /// True if only the default lets the content be applied without a confirmation.
+    pub(super) is_auto_by_default: bool,
     /// The other files that it depends on.
     pub(super) others: Vec<PathBuf>,
     /// The file's `[agent]`, if one of its groups joins through agents.
@@ -30,7 +32,12 @@ impl Loader {
     pub(super) fn load(&self, path: &Path) -> Result<Reading, String> {
         let (inputs, registry, location) = match self {
             Self::Custom(load) => {
-                return Ok(Reading { content: load()?, others: Vec::new(), agents: None });
+                return Ok(Reading {
+                    content: load()?,
+                    is_auto_by_default: false,
+                    others: Vec::new(),
+                    agents: None,
+                });
             }
             Self::Inputs(inputs, registry, location) => (inputs, registry, location),
         };
@@ -49,7 +56,8 @@ impl Loader {
         let Loaded { providers, digest, confirm, agents, .. } = resolved.loaded;
         let has_agents = shape.groups().any(|group| group.spec.join == JoinMode::Agent);
         let content = Content { shape, providers, digest, auto: confirm == Confirm::Auto };
-        Ok(Reading { content, others, agents: has_agents.then_some(agents) })
+        let is_auto_by_default = !resolved.has_confirm;
+        Ok(Reading { content, is_auto_by_default, others, agents: has_agents.then_some(agents) })
     }
 
     /// Switches to the inputs of a confirmed `up`. Returns true if they differ.

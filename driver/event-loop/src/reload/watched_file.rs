@@ -40,7 +40,7 @@ impl Pending {
     const fn text(self) -> &'static str {
         match self {
             Self::Confirmation => {
-                "it has changes that need confirmation; run `levelhead plan` to review them"
+                "it has changes that need confirmation; run `levelhead up` to review and apply them"
             }
             Self::Quiet(_) => {
                 "the change removes or replaces nodes or resources, so it is applied once the file \
@@ -67,6 +67,8 @@ impl From<String> for Problem {
 pub(super) struct WatchedConfig {
     path: PathBuf,
     loader: Loader,
+    /// False if only a file with `confirm = "auto"` is applied without a confirmation.
+    follows_by_default: bool,
     /// The paths to watch: the file, its overlays and its env files.
     files: watch::Sender<Vec<PathBuf>>,
     /// The providers that the driver was started with.
@@ -96,6 +98,16 @@ impl WatchedConfig {
         self.files.subscribe()
     }
 
+    pub(super) const fn follow_only_if_auto(&mut self) {
+        self.follows_by_default = false;
+    }
+
+    /// The reason that the last content was refused.
+    #[cfg(feature = "sim")]
+    pub(super) fn problem(&self) -> Option<&str> {
+        Some(&self.problem.as_ref()?.text)
+    }
+
     /// True if the content is invalid, possibly because of a file that is not watched yet.
     pub(super) const fn may_lack_a_file(&self) -> bool {
         self.digest.is_none() && self.problem.is_some() && matches!(self.loader, Loader::Inputs(..))
@@ -109,7 +121,10 @@ impl WatchedConfig {
         controller: &Controller,
         cause: Option<&str>,
     ) -> Result<Content, Problem> {
-        let Reading { content, others: mut files, agents } = self.loader.load(&self.path)?;
+        let Reading { mut content, is_auto_by_default, others: mut files, agents } =
+            self.loader.load(&self.path)?;
+        content.auto &= self.follows_by_default || !is_auto_by_default;
+
         files.push(self.path.clone());
         if *self.files.borrow() != files {
             self.files.send_replace(files);
@@ -155,6 +170,7 @@ impl WatchedConfig {
             files: watch::Sender::new(vec![path.clone()]),
             path,
             loader,
+            follows_by_default: true,
             providers,
             shape: None,
             compared: None,
@@ -213,6 +229,10 @@ impl WatchedConfig {
     pub(super) fn note_confirmed(&mut self, edit: &Edit) -> bool {
         if self.reread_at().is_some() && (self.has_content(edit) || matches!(edit, Edit::Down)) {
             self.pending = None;
+        }
+        if self.has_content(edit) {
+            // The next save may have the same problem, and is then reported again.
+            self.problem = None;
         }
         let Edit::File { shape, .. } = edit else { return false };
         let has_new_inputs = self.loader.adopt(Inputs::of_applied(&shape.origin().inputs));

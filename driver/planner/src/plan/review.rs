@@ -2,10 +2,11 @@
 
 use driver_operations::history::History;
 use driver_protocol::{
-    Change, Edit, Refusal,
+    Change, Edit, Refusal, RefusalKind,
+    refusal::refuse,
     requester::{Consent, Frontend, Requester},
 };
-use reconciler_core::time::Timestamp;
+use reconciler_core::{desired::ClusterShape, plan::needs_up, time::Timestamp};
 
 use super::{
     guardrails,
@@ -77,11 +78,11 @@ impl Planner {
     }
 
     /// Approves the current plan of `edit` without a hash, for a file that is applied
-    /// automatically.
+    /// automatically. Only the file that starts a run may do all that `up` does.
     pub fn review_file(
         &self,
         state: StateRef<'_>,
-        edit: &Edit,
+        (edit, starts_run): (&Edit, bool),
         source: &Requester,
         checked: Checks,
         now: Timestamp,
@@ -92,12 +93,21 @@ impl Planner {
         }
         let mut job = self.prepare(state, &edit.clone().into(), Frontend::File, now)?;
         state.check_turn(edit, job.target())?;
+        if !starts_run {
+            check_save(state, job.target())?;
+        }
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
-        crate::job_notes::check_reload(&plan, state.cluster)?;
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         job.approve(plan, None, checked)
     }
+}
+
+/// Refuses a save that does what only a command may do.
+fn check_save(state: StateRef<'_>, target: &ClusterShape) -> Result<(), Refusal> {
+    let prices = state.providers.fit().prices(state.cluster, target);
+    let Some(reason) = needs_up(state.shape, target, &prices) else { return Ok(()) };
+    Err(refuse(RefusalKind::Forbidden, format!("{reason}; run `levelhead up` to apply it")))
 }

@@ -71,6 +71,8 @@ defects! {
     TogetherIgnored => "starts-together",
     /// A fetch reports success, and has brought nothing.
     FetchFaked => "outputs-kept",
+    /// A save counts as the confirmation of its plan.
+    SaveConfirmed => "save-is-harmless",
     /// A window is read as an hour long.
     WindowMisread => "disrupts-in-window",
     /// The supply check lets every image pass.

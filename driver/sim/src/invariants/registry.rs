@@ -502,6 +502,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::jobs::INVARIANTS,
     &super::lanes::INVARIANTS,
     &super::deploys::proof::INVARIANTS,
+    &super::deploys::saves::INVARIANTS,
     &super::deploys::numbers::INVARIANTS,
     &super::deploys::databases::INVARIANTS,
     &super::handovers::INVARIANTS,

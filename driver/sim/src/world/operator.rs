@@ -52,13 +52,15 @@ pub(crate) struct Operator {
     inbox: UnboundedSender<Message>,
     pending: Option<Pending>,
     tries: u32,
+    /// The number of the last saved file for which `status` has advised `up`.
+    advised_file: Option<u64>,
     /// Exists while the one-off commands do.
     client: Option<Arc<()>>,
 }
 
 impl Operator {
     pub(crate) fn new(shared: SharedSim, inbox: UnboundedSender<Message>) -> Self {
-        Self { shared, inbox, pending: None, tries: 0, client: None }
+        Self { shared, inbox, pending: None, tries: 0, advised_file: None, client: None }
     }
 
     /// Polls the pending request, and sends the next one when it is done.
@@ -75,6 +77,7 @@ impl Operator {
         if driver.is_paused() && self.waits_for_disk() {
             return;
         }
+        self.follow_advice(driver);
         let (command, settles) =
             self.shared.with(|sim| (sim.requests.front().cloned(), sim.settles));
         if (settles || command == Some(Command::Interrupt)) && self.client.take().is_some() {
@@ -90,6 +93,18 @@ impl Operator {
         } else {
             self.change(&command, driver)
         };
+    }
+
+    /// Runs `up` once for each saved file that waits for it.
+    fn follow_advice(&mut self, driver: &EventLoop) {
+        if !driver.file_problem().is_some_and(|problem| problem.contains("run `levelhead up`")) {
+            return;
+        }
+
+        let file = self.shared.with(|sim| sim.file.0);
+        if self.advised_file.replace(file) != Some(file) {
+            self.shared.with(|sim| sim.command(Command::Up));
+        }
     }
 
     /// True if a person repeats the command once the disk has room. Nothing runs until the `up` of a
@@ -227,7 +242,9 @@ impl Operator {
         };
         let consent = consent.inspect_err(|refusal| self.refused(refusal)).ok()?;
         let (answer, reply) = oneshot::channel();
-        let source = Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
+        let is_save = self.shared.with(|sim| sim.defect == Some(Defect::SaveConfirmed));
+        let face = if is_save { Frontend::File } else { Frontend::Cli };
+        let source = Requester { face, who: "somebody".to_owned(), typed: None };
         drop(self.inbox.send(Message::Request(Request::Apply { change, consent, source, answer })));
         Some(Pending::Change(reply))
     }

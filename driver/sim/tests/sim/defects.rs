@@ -147,7 +147,7 @@ fn defects_of_a_cluster_are_found() {
 
 #[test]
 fn a_sweep_that_is_not_held_is_found() {
-    assert_found("rent-undeclared", Script::generate(21));
+    assert_found("rent-undeclared", Script::generate(149));
 }
 
 #[test]

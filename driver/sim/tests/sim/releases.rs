@@ -52,3 +52,13 @@ fn a_trial_that_changes_its_slot_is_found() {
     let steps = json!([[20, {"file": ["train", 3]}], [30, crash()], [50, {"file": ["train", 1]}]]);
     assert_found("trials-reordered", script(&json!({}), &setup, &steps));
 }
+
+#[test]
+fn a_save_that_rents_or_repeats_a_job_waits_for_up() {
+    let rented = json!({"provider": "rented"});
+    let grows = json!([[30, {"file": ["web", 3]}]]);
+    assert_found("save-confirmed", script(&rented, &json!({}), &grows));
+
+    let revised = json!([[30, {"revise": ["web", 1]}]]);
+    assert_found("save-confirmed", script(&json!({"kind": "job"}), &json!({}), &revised));
+}

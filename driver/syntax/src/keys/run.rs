@@ -28,7 +28,7 @@ tables! {
         placeholders("0.1.1", Plain, Restored): Words(&["lenient", "strict"]),
         /// Whether live edits, such as `scale`, outlast an edit of the file. Default: `merge`.
         on_edit("0.1.1", Plain, Operation): Words(&["merge", "reset"]),
-        /// With `manual`, a driver applies a changed file only when you confirm. Default: `auto`.
+        /// Whether a driver applies a saved file. Default: `auto`, but `manual` for a driver that `up` started.
         confirm("0.1.0", Plain, Operation): Words(&["auto", "manual"]),
         /// The limit on concurrent provider calls in the whole run.
         parallelism("0.1.0", Plain, Operation): Whole(1, 1_024),

@@ -18,6 +18,7 @@ mod listings;
 mod placed;
 pub(crate) mod predict;
 mod resources;
+mod saves;
 mod step;
 mod stored;
 mod text;
@@ -47,3 +48,5 @@ pub use coverage::{Coverage, OtherEffects};
 pub use guardrails::{Guarded, judge_actions};
 #[doc(hidden)]
 pub use listings::{ended_groups, providers_of_group, providers_to_list, unlisted_provider};
+#[doc(hidden)]
+pub use saves::{NeedsUp, needs_up};

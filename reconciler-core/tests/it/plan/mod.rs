@@ -7,4 +7,5 @@ mod hash;
 mod images;
 mod operations;
 mod refusal;
+mod saves;
 pub(crate) mod steps;

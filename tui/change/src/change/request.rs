@@ -111,7 +111,7 @@ impl<'c> ChangeRequest<'c> {
         {
             let cancel = self.context.command("maintenance cancel");
             failure.details.push(format!(
-                "The driver applies an edit of its file when a window opens, unless you run `{cancel}`."
+                "A driver that follows the file applies the edit when a window opens, unless you run `{cancel}`."
             ));
         }
         failure

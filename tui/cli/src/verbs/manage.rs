@@ -13,6 +13,7 @@ use tui_session::{
         inputs::ResetFlags,
         values::{ListenFlags, LogFormat, duration},
     },
+    background::launcher::Starter,
     output::exit::Outcome,
     target::Target,
 };
@@ -148,7 +149,8 @@ impl ManageVerb {
                 hand_over::run(&target.local("driver")?.open_offline()?, to.as_deref()).await
             }
             Self::Driver { mode, pace, .. } if mode.background => {
-                background::start(&target.local("driver")?.for_driver()?, pace).await
+                let context = target.local("driver")?.for_driver()?;
+                background::start(&context, Starter::Driver, pace).await
             }
             Self::Driver { mode, pace, .. } if mode.launched => {
                 // The plan that it waits for was made with exactly the inputs that it was given.

@@ -1,10 +1,16 @@
 //! Decides what a save needs: a copy, a restart, a build or a new plan.
 
-use std::time::Instant;
+use std::{sync::Arc, time::Instant};
 
 use driver_client::DriverClient;
 use driver_protocol::{Edit, RunView};
-use reconciler_core::{desired::ClusterShape, id::GroupId, tree::CollectTree as _};
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind},
+    id::GroupId,
+    observed::Prices,
+    plan::{NeedsUp, needs_up},
+    tree::CollectTree as _,
+};
 use tui_inspect::logs;
 use tui_session::output::{
     exit::{Exit, Failure},
@@ -36,6 +42,23 @@ pub(super) async fn restart(
         confirm(link, Edit::Restart { subjects }.into()).await?;
     }
     Ok(())
+}
+
+/// Refuses a saved file that removes a group or empties a variable, as a half-finished edit does.
+///
+/// Jobs are left out, because running them again is the purpose of a save in `dev`. So are prices,
+/// because a plan that costs money asks.
+pub(super) fn check_save(live: &ClusterShape, file: &ClusterShape) -> Result<(), Failure> {
+    let jobs = live.groups().filter(|group| group.policy.kind == GroupKind::Job);
+    let target = file.with_specs(jobs.map(|job| (job.group.clone(), Arc::clone(&job.spec))));
+
+    match needs_up(live, &target, &Prices::default()) {
+        Some(reason @ (NeedsUp::RemovesGroup(_) | NeedsUp::EmptiesVariable { .. })) => {
+            let failure = Failure::new(Exit::Refused, format!("the file is not applied: {reason}"));
+            Err(failure.hint("to apply it, press Ctrl-C, and run `levelhead dev` again"))
+        }
+        Some(NeedsUp::EndsOrRepeatsJob(_) | NeedsUp::Rents(_)) | None => Ok(()),
+    }
 }
 
 impl Session<'_> {

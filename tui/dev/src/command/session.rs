@@ -24,7 +24,7 @@ use tui_inspect::logs;
 use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
-    background::launcher::Launcher,
+    background::launcher::{Launcher, Starter},
     context::{Context, who},
     known_runs::KnownRun,
     output::{
@@ -36,7 +36,10 @@ use tui_session::{
 };
 use tui_text::node_status::NodeStatus;
 
-use super::{saves::restart, verb::Dev};
+use super::{
+    saves::{check_save, restart},
+    verb::Dev,
+};
 use crate::{
     Watcher,
     containers::Containers,
@@ -104,7 +107,7 @@ impl<'a> Session<'a> {
         mut project: Project,
         args: &'a Dev,
     ) -> Result<Self, Failure> {
-        project.context.launcher = Some(Box::new(Launcher::new(true)));
+        project.context.launcher = Some(Box::new(Launcher::new(Starter::Change, true)));
         let secrets = settings::secrets(&project);
         settings::note_shell(&project, &secrets);
         let mut session = Self {
@@ -294,9 +297,16 @@ impl<'a> Session<'a> {
             let unchanged = running.filter(|group| kept.contains(&group.group));
             let unchanged = unchanged.map(|group| (group.group.clone(), Arc::clone(&group.spec)));
             **shape = coded.with_specs(unchanged).with_origin(origin);
+
+            if saved.is_some()
+                && let Some(live) = context.config.applied()
+            {
+                check_save(live, shape)?;
+            }
         }
-        let flags =
-            ApplyFlags { yes: self.args.yes, detach: true, ..ApplyFlags::unasked(Duration::MAX) };
+        // `--yes` was given for the file as it was then, so a save that rents a machine still asks.
+        let yes = self.args.yes && saved.is_none();
+        let flags = ApplyFlags { yes, detach: true, ..ApplyFlags::unasked(Duration::MAX) };
         let request = ChangeRequest {
             is_step: true,
             asks_only_if_costly: true,

@@ -33,16 +33,26 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
 const FILE_VARIABLES: [&str; 6] =
     ["DOCKER_CERT_PATH", "DOCKER_CONFIG", "KUBECONFIG", "SSL_CERT_DIR", "SSL_CERT_FILE", "TMPDIR"];
 
+/// The kind of command that starts a background driver.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Starter {
+    /// `driver -d`, which asks for a driver that follows the file.
+    Driver,
+    /// A command that changes the run, such as `up`. Its driver applies no save by default.
+    Change,
+}
+
 /// Starts background drivers for one command.
 pub struct Launcher {
+    starter: Starter,
     /// True if the driver exits with this command.
     is_tied: bool,
     started: Mutex<Option<Child>>,
 }
 
 impl Launcher {
-    pub const fn new(is_tied: bool) -> Self {
-        Self { is_tied, started: Mutex::new(None) }
+    pub const fn new(starter: Starter, is_tied: bool) -> Self {
+        Self { starter, is_tied, started: Mutex::new(None) }
     }
 
     /// Connects to the run's driver, and starts one if there is none. The run's lock decides
@@ -132,6 +142,7 @@ impl Launcher {
         command.args(["--json", "--launched"]);
         command.args((begin == StartMode::Waiting).then_some("--await-plan"));
         command.args(self.is_tied.then_some("--tied"));
+        command.args((self.starter == Starter::Change).then_some("--of-change"));
         if !pace.is_zero() {
             command.arg(format!("--pace={}ms", pace.as_millis()));
         }

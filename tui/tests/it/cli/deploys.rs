@@ -144,7 +144,7 @@ fn a_release_that_ends_in_its_setup_is_on_record_and_keeps_its_secret_to_itself(
     until_true("the event is stored", || {
         world.expect(0, &["events"]).out.contains("failed: cannot deploy")
     });
-    let file = project.read("cluster.toml").replace("confirm = 'manual'", "");
+    let file = project.read("cluster.toml").replace("confirm = 'manual'", "confirm = 'auto'");
     project.put("cluster.toml", &(file + "\n[restart_budget]\nattempts = 99\nwindow = '1m'"));
     until_true("the edit is applied", || {
         world.expect(0, &["status"]).out.contains("of 99 restarts")
@@ -269,7 +269,7 @@ fn an_open_console_shows_a_preparing_release_and_an_edit_that_waits_for_it_does_
     project.put("wait-setup-2", "");
     let mut up = project.spawn_up(2);
     terminal.shows(&["preparing"]);
-    let file = project.read("cluster.toml").replace("confirm = 'manual'", "");
+    let file = project.read("cluster.toml").replace("confirm = 'manual'", "confirm = 'auto'");
     project.put("cluster.toml", &(file + "\ncount = 2"));
     until_true("the edit waits", || {
         project.0.expect(0, &["events"]).out.contains("was not applied")

@@ -5,14 +5,14 @@ use tempfile::TempDir;
 
 use super::{
     rig::{Machine, Rig},
-    shared::cloud,
+    shared::{FREE, cloud},
 };
 use crate::{cli::policy::maintenance::closed, support::world::until_true};
 
 /// The nodes are in a cloud in `dir`, because a successor plans only what it can list.
 fn file(dir: &TempDir, value: u32) -> String {
     let nodes =
-        cloud(dir.path(), 1, "").replace("[\"serve\"]", &format!("[\"serve\", \"{value}\"]"));
+        cloud(dir.path(), 1, FREE).replace("[\"serve\"]", &format!("[\"serve\", \"{value}\"]"));
     closed() + &nodes
 }
 

@@ -43,7 +43,7 @@ fn finished_job_keeps_its_machine_and_says_so_until_its_outputs_are_safe() {
     world.drive();
     vast.write(&world, "", &job("true", ""));
     until_true("the reload is refused", || {
-        world.status()["file"].to_string().contains("ends or repeats the job")
+        world.status()["file"].to_string().contains("it ends or repeats the job gpu")
     });
     vast.write(&world, "", &job(WRITES, "outputs = 'typo'"));
     shows(&world, 0, "up --yes", "correct `outputs.from`");

@@ -6,3 +6,4 @@ pub(super) mod databases;
 pub(super) mod numbers;
 pub(crate) mod oracle;
 pub(crate) mod proof;
+pub(super) mod saves;

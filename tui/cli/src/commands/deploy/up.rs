@@ -12,7 +12,10 @@ use tui_inspect::logs;
 use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
-    background::{claim, launcher::Launcher},
+    background::{
+        claim,
+        launcher::{Launcher, Starter},
+    },
     context::Context,
     driver_gone::{is_gone, watch_failure},
     output::{
@@ -49,7 +52,7 @@ pub(crate) async fn run(
         && let Err(mut refusal) = context.check_may_lead()
     {
         if refusal.exit == Exit::Refused && context.config.is_applied() {
-            return background::start(&context, flags.pace).await;
+            return background::start(&context, Starter::Change, flags.pace).await;
         }
         let standby = "`levelhead driver -d` starts a standby without applying the file";
         let has_standby = claim::holder(&context.paths).is_some();
@@ -59,7 +62,7 @@ pub(crate) async fn run(
     // A driver on the server of `[driver] host` always stays.
     let stays = background || tui_session::remote_command::current().is_some();
     if (stays || logs) && context.remote.is_none() {
-        context.launcher = Some(Box::new(Launcher::new(!stays)));
+        context.launcher = Some(Box::new(Launcher::new(Starter::Change, !stays)));
     }
     let outcome = Box::pin(apply(&context, (supervision, message), how, flags)).await;
     if let Some(launcher) = &context.launcher {

@@ -95,7 +95,9 @@ fn equal_backend_id_needs_no_confirmation() {
 
 #[test]
 fn backend_change_under_a_running_driver_is_refused() {
-    let mut world = World::new(&file("current", "web"));
+    // A save creates nodes only if they cost nothing.
+    let free = file("current", "web").replace("secrets = true", "secrets = true\nmax_price = 0");
+    let mut world = World::new(&free);
     let [first, second] = ["first", "second"].map(|name| Account::new(&world, name));
     first.set("id", "account-1");
     second.set("id", "account-2");
@@ -109,7 +111,7 @@ fn backend_change_under_a_running_driver_is_refused() {
     second.until_listed(4);
     let status = world.status()["providers"].to_string();
     assert!(status.contains("levelhead provider confirm cloud"), "{status}");
-    world.write(&file("current", "web").replace("count = 2", "count = 3"));
+    world.write(&free.replace("count = 2", "count = 3"));
     let problem = until("the reload is refused", || {
         world.status()["file"]["problem"].as_str().map(str::to_owned)
     });

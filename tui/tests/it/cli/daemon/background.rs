@@ -40,6 +40,10 @@ fn up_leaves_one_driver_that_down_stops() {
     assert_eq!(rivals.map(|mut rival| code(ended(&mut rival))), [0; 3]);
     assert_eq!(world.pids(), nodes);
     world.write(&servers("web", 3));
+    until_true("the edit waits for `up`", || world.status()["file"]["problem"].is_string());
+    assert!(world.expect(0, &["status", "FILE"]).out.contains("run `levelhead up"));
+    assert_eq!(world.pids(), nodes);
+    world.write(&format!("confirm = 'auto'\n{}", servers("web", 3)));
     until_true("the driver applies the edited file", || world.alive().len() == 3);
     world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(driver(&world), None);
@@ -55,6 +59,26 @@ fn up_leaves_one_driver_that_down_stops() {
     world.expect(71, &["driver", "FILE", "--stop"]);
     world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(driver(&world), foreground);
+}
+
+#[test]
+fn driver_follows_its_file_but_leaves_a_removal_to_up() {
+    let both = |count| servers("web", count) + &servers("db", 1);
+    let world = World::new(&both(1));
+    world.expect(0, &["driver", "-d", "FILE"]);
+    world.until_state("converged");
+    world.write(&both(2));
+    until_true("the driver applies the edited file", || world.alive().len() == 3);
+
+    world.write(&servers("web", 2));
+    until_true("the removal waits for `up`", || {
+        let status = world.expect(0, &["status", "FILE"]).out;
+        status.contains("it removes the group db; run `levelhead up")
+    });
+    assert_eq!(world.alive().len(), 3);
+    world.expect(0, UP);
+    assert_eq!(world.alive().len(), 2);
+    assert!(world.status()["file"]["problem"].is_null());
 }
 
 #[test]

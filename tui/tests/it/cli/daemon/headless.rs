@@ -126,8 +126,8 @@ fn driver_applies_file_edits() {
     until_true("three nodes are ready", || world.status()["ready"] == 3);
     assert_ne!(world.status()["generation"], generation);
     assert_eq!(world.pids()["web-0"], first["web-0"]);
-    world.write(&servers("api", 1));
-    until_true("one group has gone and another has come", || {
+    world.write(&(servers("web", 0) + &servers("api", 1)));
+    until_true("one group is empty and another has come", || {
         let view = world.status();
         let nodes = view["nodes"].as_array().unwrap();
         view["state"] == "converged" && nodes.iter().all(|node| node["slot"] == "api-0")

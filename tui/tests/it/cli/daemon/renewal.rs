@@ -172,6 +172,6 @@ fn driver_follows_a_project_that_has_moved() {
     world.expect(0, &["up", "-d", "--yes", &file(&new)]);
     assert_eq!(world.pids(), pids);
     fs::remove_file(new.join("here")).unwrap();
-    fs::write(file(&new), format!("{text}count = 2\n")).unwrap();
+    fs::write(file(&new), format!("confirm = 'auto'\n{text}count = 2\n")).unwrap();
     until("the new node runs in the new directory", || fs::metadata(new.join("here")).ok());
 }

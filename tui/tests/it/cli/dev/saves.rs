@@ -65,6 +65,23 @@ fn edited_file_is_applied_to_the_named_groups_and_an_invalid_one_changes_nothing
 }
 
 #[test]
+fn half_finished_save_removes_no_group_and_empties_no_secret() {
+    let web = "[group.web]\nboot = { command = 'sleep 600', env_file = '.env' }\n";
+    let laptop = Laptop::new(&format!("{web}[group.db]\nboot.command = 'sleep 600'"));
+    laptop.write(".env", "DB_PASSWORD=first-made-up\n");
+    let dev = laptop.dev("");
+    dev.says("web-0 is running");
+    dev.says("db-0 is running");
+
+    laptop.write(".env", "DB_PASSWORD=\n");
+    dev.says("it empties DB_PASSWORD in web");
+    laptop.write("cluster.toml", &format!("run = 'shop'\n{web}"));
+    dev.says("it removes the group db");
+    assert!(laptop.expect(0, "levelhead status").contains("db-0"));
+    dev.interrupt();
+}
+
+#[test]
 fn procfile_needs_no_cluster_file_and_gets_none() {
     let laptop = Laptop::new("");
     laptop.expect(0, "rm cluster.toml; echo 'live: sleep 600' > Procfile");

@@ -44,18 +44,19 @@ fn switch(link: &Path, target: &str) {
 #[test]
 fn half_written_file_destroys_nothing() {
     let whole = sleepers("web", 1) + &sleepers("db", 1);
+    let partial = sleepers("web", 1) + &sleepers("db", 0);
     let mut world = World::new(&whole);
     world.drive();
     let generation = until_ready(&world, 2)["generation"].clone();
     let pids = world.pids();
-    world.write(&sleepers("web", 1));
+    world.write(&partial);
     until_waiting(&world);
     world.write(&whole);
     assert_eq!(until_ready(&world, 2)["generation"], generation);
     assert_eq!(world.pids(), pids);
 
     // The same content is applied once it stops changing.
-    world.write(&sleepers("web", 1));
+    world.write(&partial);
     until_ready(&world, 1);
     assert_eq!(world.pids().into_keys().collect::<Vec<_>>(), ["web-0"]);
 }

@@ -56,7 +56,8 @@ fn lease_waits_for_free_capacity() {
     for slot in ["old-0", "old-1"] {
         until_true("it ignores SIGTERM", || world.dir().join(slot).exists());
     }
-    world.write(&with_capacity(2, &servers("new", 2)));
+    let replaced = stubborn.replace("count = 2", "count = 0") + &servers("new", 2);
+    world.write(&with_capacity(2, &replaced));
     let why = until("a new node waits for room", || {
         let view = world.status();
         let reason = node(&view, "new-0")["reason"].as_str().unwrap_or_default().to_owned();
