@@ -95,7 +95,7 @@ expect_refusal "other source code"
 cp "$ARM_BINARY" "$packaged"
 
 step "first deploy"
-run up -d --yes
+run up --yes
 expect_release first
 until [ -e "$rig/stop" ]; do
     get "$HOSTS" || true
@@ -108,13 +108,13 @@ for server in x86 arm; do
     step "driver on $server"
     write_code first
     write_file $server
-    run up -d --yes
+    run up --yes
     expect_driver $server
     expect_release first
 
     step "update, with the driver on $server"
     write_code "from-$server"
-    run up -d --yes
+    run up --yes
     expect_release "from-$server"
 
     step "rollback, with the driver on $server"

@@ -104,11 +104,11 @@ def beside_a_deployment() -> None:
     step = max(PODS // 4, 1)
     update = f'policy.update = {{ max_surge = {step}, max_unavailable = {step}, observation = "0s" }}'
     run = Run(PODS, f'boot.env.VERSION = "${{VERSION:-0}}"\n{update}\n[driver]\nhost = "k8s"\n')
-    our_up = timed(lambda: run.do("up"))
+    our_up = timed(lambda: run.do("up --once"))
     ours, rolled_out, cleaned_up = [], [], []
     for version in range(1, ROUNDS + 1):
         os.environ["VERSION"] = str(version)
-        ours.append(timed(lambda: run.do("up")))
+        ours.append(timed(lambda: run.do("up --once")))
     run.do("down")
     their_up = timed(deployment_up)
     for version in range(1, ROUNDS + 1):
@@ -152,7 +152,7 @@ def many_objects() -> None:
     try:
         # The driver must hold the run before `up` looks for it.
         time.sleep(2)
-        seconds = 2 + timed(lambda: run.do("up"))
+        seconds = 2 + timed(lambda: run.do("up --once"))
         busy = cpu_seconds(driver.pid)
         time.sleep(IDLE_SECONDS)
         idle = (cpu_seconds(driver.pid) - busy) / IDLE_SECONDS

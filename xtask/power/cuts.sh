@@ -108,7 +108,7 @@ EOF
 
 echo 0 >site/version
 boot 0
-levelhead up -d --yes || fail "the first deploy"
+levelhead up --yes || fail "the first deploy"
 write_data 0
 
 # The label of each archive that was reported as good.
@@ -118,7 +118,7 @@ declare -A lengths
 
 act() {
     case $1 in
-    deploy) levelhead up -d --yes ;;
+    deploy) levelhead up --yes ;;
     backup) levelhead volume backup data --json ;;
     restore) levelhead volume restore data "$first" --stop --yes ;;
     esac

@@ -85,7 +85,7 @@ fn node_with_terminal(snapshot: &Snapshot, subject: &str) -> Result<NodeRef, Ref
     if !record.spec.has_terminal() {
         return Err(invalid(
             format!("{slot} has no terminal"),
-            format!("set `boot.tty = true` in group `{group}`, then run `levelhead up -d`"),
+            format!("set `boot.tty = true` in group `{group}`, then run `levelhead up`"),
         ));
     }
     let count = snapshot.shape().group(group).map_or(0, |declared| declared.count);

@@ -167,7 +167,7 @@ impl From<RunError> for Failure {
                 file.display()
             )),
             RunError::LocalDriver => failure.hint(
-                "`levelhead up -d` starts the run there, and `levelhead driver -d` its driver",
+                "`levelhead up` starts the run there, and `levelhead driver -d` its driver",
             ),
             RunError::NameTaken { uuid, .. } => failure
                 .hint(format!("choose another `run`, or set `uuid = \"{uuid}\"` to use that one")),
@@ -302,7 +302,7 @@ impl From<VariablesError> for Failure {
     fn from(error: VariablesError) -> Self {
         let mut failure = Self::new(Exit::Refused, error.to_string());
         match error {
-            VariablesError::NotDeployed => failure.hint("levelhead up -d"),
+            VariablesError::NotDeployed => failure.hint("levelhead up"),
             VariablesError::NothingToUndo => failure.hint("set the earlier value with `levelhead env set NAME`"),
             VariablesError::Lost { by_hand, is_recovering } => {
                 if !by_hand.is_empty() {
@@ -311,7 +311,7 @@ impl From<VariablesError> for Failure {
                 if is_recovering {
                     return failure.hint("run `levelhead driver -d --env-file FILE` with your export, or with a file that has the present values");
                 }
-                failure.hint("bring back the server that has them; or put the present values into your env file, as from an `env export`, and run `levelhead up -d --force`")
+                failure.hint("bring back the server that has them; or put the present values into your env file, as from an `env export`, and run `levelhead up --force`")
             }
             VariablesError::Unfit(_) | VariablesError::InUse { .. } => {
                 Self { exit: Exit::Invalid, ..failure }.hint("give it a valid value, or first deploy a file that does not need it")

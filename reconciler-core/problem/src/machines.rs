@@ -119,7 +119,7 @@ impl Survey<'_> {
             return self.keep(ProblemKind::StandbyMissing, subject);
         }
         let message = format!(
-            "{} of {} can take over; `levelhead up -d` installs and starts them",
+            "{} of {} can take over; `levelhead up` installs and starts them",
             count.ready, count.declared
         );
         self.add(ProblemKind::StandbyMissing, subject, None, &message);

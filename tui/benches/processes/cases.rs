@@ -38,7 +38,7 @@ pub(crate) fn hundred(report: &mut Report, home: &Path, stub: &Stub) -> io::Resu
         baselines.push(baseline::spawns(stub, home, SOME)?);
         let rig = Rig::new(home, &format!("cold{round}"), stub, SOME, Settle::None)?;
         let begun = proc::now();
-        let status = rig.command(&["up", "--yes", "cluster.toml"])?.status()?;
+        let status = rig.command(&["up", "--once", "--yes", "cluster.toml"])?.status()?;
         ended.push(ms_between(begun, proc::now()));
         let stamps = rig.stamps.read(0)?;
         if !status.success() || stamps.len() != SOME {

@@ -34,18 +34,13 @@ pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     } else if plan.outside_window.is_some() {
         context.command("maintenance status")
     } else if tui_session::remote_command::current().is_some_and(|command| command.moves_driver) {
-        context.command("up -d")
+        context.command("up")
     } else {
         context.command(&format!("up {}", plan_text::confirmation(&plan)))
     };
     show(context, &plan, &next)?;
     if !offline {
         Box::pin(crate::offers::warn_if_none(context, &plan)).await;
-    }
-    if !(offline || plan.empty || context.global.json || context.is_driven().unwrap_or(true))
-        && remote_command::terminals().1
-    {
-        print::note(format!("or, to also supervise the nodes: {}", context.command("up -d")));
     }
     Ok(if detailed && !plan.empty { Exit::Changes } else { Exit::Done })
 }

@@ -127,7 +127,7 @@ fn next_command(context: &Context, status: &Status, is_expired: bool) -> String 
     if !view.has_work() && !view.orphans.is_empty() {
         context.command("orphans list")
     } else if needs_up {
-        context.command("up -d")
+        context.command("up")
     } else if !status.undeployed.is_empty() {
         // `up` would also deploy the edited code, and so end a job that is still to be fetched.
         context.command("driver -d")
@@ -298,7 +298,7 @@ pub(crate) fn hold_advice(
     let fix = may_be_code.then(|| {
         format!(
             "to deploy a fix of the file or the code, which also retries: {}",
-            context.command("up -d")
+            context.command("up")
         )
     });
     let short = |word: &str| {
@@ -310,10 +310,7 @@ pub(crate) fn hold_advice(
 
 /// The advice after a deploy that was rolled back.
 pub(crate) fn fix_and_deploy(context: &Context) -> Vec<String> {
-    vec![
-        "fix the cause, then deploy again".to_owned(),
-        format!("next: {}", context.command("up -d")),
-    ]
+    vec!["fix the cause, then deploy again".to_owned(), format!("next: {}", context.command("up"))]
 }
 
 /// Describes a slot's surge attempt.
@@ -360,7 +357,7 @@ fn rollback_lines(context: &Context, view: &RunView) -> Vec<String> {
 
     // The hold of a failed migration comes with the same advice.
     if !lines.is_empty() && failed_migrations(view).next().is_none() {
-        let up = context.command("up -d");
+        let up = context.command("up");
         lines.push(format!("Fix or revert the file, code or image, then run `{up}`"));
     }
     lines

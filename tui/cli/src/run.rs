@@ -77,7 +77,7 @@ pub fn main(
     if as_json && cli.verb.is_some() && !remote_command::terminals().0 {
         print::set_quiet();
     }
-    if let Some(outcome) = forward(&mut cli, catalogue, &file, line).transpose() {
+    if let Some(outcome) = forward(&cli, catalogue, &file, line).transpose() {
         return ended(outcome, as_json);
     }
     let target = Target::new(&cli.global, catalogue, &file);
@@ -156,7 +156,7 @@ fn advice_for_group(verb: &Verb, file: &Path) -> Option<String> {
     }
     matches!(verb, ChangeVerb::Up { .. } | ChangeVerb::Apply { .. }).then(|| {
         format!(
-            "`levelhead up -d` applies the file and leaves unchanged groups alone; \
+            "`levelhead up` applies the file and leaves unchanged groups alone; \
              `levelhead start {group}` starts a stopped group"
         )
     })
@@ -164,7 +164,7 @@ fn advice_for_group(verb: &Verb, file: &Path) -> Option<String> {
 
 /// Runs the command on the server of `[driver] host`. Returns `None` if it is to run here.
 fn forward(
-    cli: &mut Cli,
+    cli: &Cli,
     catalogue: &ProviderRegistry,
     file: &Path,
     line: Option<CommandLine>,
@@ -196,13 +196,6 @@ fn forward(
                 Some(Verb::Run(RunVerb::Inspect(InspectVerb::Export { write: true, .. })))
             );
             return export::of_server(&context, writes).map(|exit| Some(print::code(exit)));
-        }
-        Forwarded::Arrived => {
-            if let Some(Verb::Run(RunVerb::Change(ChangeVerb::Up { supervision, .. }))) =
-                &mut cli.verb
-            {
-                supervision.background = true;
-            }
         }
         Forwarded::Local => {}
     }

@@ -1,4 +1,4 @@
-//! The driver that `up -d` and `up --logs` start, and `levelhead driver -d` and `--stop`.
+//! The driver that `up` and `dev` start, and `levelhead driver -d` and `--stop`.
 
 use std::{
     fs::{File, OpenOptions},
@@ -126,7 +126,7 @@ async fn supervise(
             driver = driver.handing_over(context.options(begin, pace), &handed_over);
         }
         let ended = Box::pin(process.drive(driver)).await;
-        // A leader that `up -d` has left behind stands by once it has lost its lease or its disk.
+        // A leader that `up` has left behind stands by once it has lost its lease or its disk.
         let is_deposed = ended.as_ref().is_err_and(|it| {
             matches!(it.exit, Exit::Refused | Exit::Journal) || context.lacks_room()
         });
@@ -184,7 +184,12 @@ impl Background<'_> {
     fn settle(&mut self) -> Result<(), Failure> {
         let failed = |error| Failure::internal("cannot move to the background", &error);
         if self.requests.is_none() {
-            self.requests = Some(Requests::listen(&self.context.paths).map_err(failed)?);
+            // The driver of a server is replaced only by the steps that upgrade or move it.
+            let is_replaceable = self.starter == Starter::Change
+                && !self.parent.is_tied
+                && !driver_config::delivered::Delivered::is_in(&self.context.base_dir());
+            let requests = Requests::listen(&self.context.paths, is_replaceable);
+            self.requests = Some(requests.map_err(failed)?);
             redirect_stderr(self.context).map_err(failed)?;
         }
         if std::mem::take(&mut self.parent.wants_notice) {
@@ -334,8 +339,8 @@ pub async fn start(context: &Context, starter: Starter, pace: Duration) -> Outco
         print::note(format!("process {pid} is {}", standby::waiting_for_room(context)));
         pid
     } else {
-        let started = launcher.connect_lasting(context, pace).await;
-        if started.is_err()
+        let connected = launcher.connect_lasting(context, pace).await;
+        if connected.is_err()
             && let Some(text) = replacement(context)
         {
             if tui_session::remote_command::current().is_some() || context.global.json {
@@ -347,7 +352,7 @@ pub async fn start(context: &Context, starter: Starter, pace: Duration) -> Outco
             print::note(text);
             return Ok(Exit::Done);
         }
-        let (_, pid) = started?;
+        let (_, pid) = connected?;
         announce(context, pid);
         launcher.release().await;
         pid
@@ -386,7 +391,7 @@ async fn start_candidate(
     Ok(Exit::Done)
 }
 
-/// Reports the driver, and keeps it running if `up --logs` started it.
+/// Reports the driver, and keeps it running if it was tied to another command.
 pub fn announce(context: &Context, pid: u32) {
     if BackgroundDriver::find(&context.paths).is_some_and(|driver| driver.send(Request::Stay)) {
         print::note(format!(

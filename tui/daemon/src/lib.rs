@@ -1,6 +1,6 @@
 //! Internal: the verbs that run until they are stopped.
 //!
-//! `supervise` is `levelhead driver`, and `background` the driver that outlives `up -d`. The others are
+//! `supervise` is `levelhead driver`, and `background` the driver that outlives `up`. The others are
 //! the processes that a driver starts: the agent, a relay, and the server of a static site.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-controller`,

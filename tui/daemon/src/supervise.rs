@@ -15,7 +15,10 @@ use tokio::{
 use tui_change::provider;
 use tui_session::{
     args::values::{ListenFlags, LogFormat},
-    background::claim,
+    background::{
+        claim,
+        control::{BackgroundDriver, Request},
+    },
     context::Context,
     launchd, logging,
     output::{
@@ -66,9 +69,14 @@ pub async fn run(
     }
     tui_server::discard_ended_commands(&context.paths);
     let cluster = context.cluster()?;
-    let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
     // Bind before locking the run, so that a bad listener changes nothing.
     let listen = listen(context, listening)?;
+    // The user has asked for this driver, and got the one of `up` only by default.
+    if let Some(left_by_up) = BackgroundDriver::find_replaceable(&context.paths) {
+        tracing::info!("taking over from the background driver");
+        left_by_up.stop(Request::Stop).await?;
+    }
+    let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
     let address = listen.as_ref().and_then(|listen| listen.address().ok());
     if let Some(address) = address {
         tracing::info!(%address, "serving the control API over TLS");

@@ -87,7 +87,7 @@ pub(super) async fn take_turn(context: &Context) -> Result<Option<File>, Failure
         Ok(file) => Ok(Some(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             Err(Failure::new(Exit::Unavailable, "the run has not been started")
-                .hint("levelhead up -d"))
+                .hint("levelhead up"))
         }
         Err(error) => {
             Err(Failure::new(Exit::Journal, format!("cannot lock {}: {error}", path.display())))

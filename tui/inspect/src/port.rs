@@ -63,7 +63,7 @@ fn missing(context: &Context, name: &str, found: Option<&ResourceView>) -> Failu
     }
     if found.is_some() || declared.contains(&name) {
         let text = format!("service `{name}` is not running");
-        return Failure::new(Exit::Invalid, text).hint("levelhead up -d");
+        return Failure::new(Exit::Invalid, text).hint("levelhead up");
     }
     let hint = if shape.groups().any(|group| group.group.as_str() == name) {
         format!("add [service.{name}] to the file to give the group one address")

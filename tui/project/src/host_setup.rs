@@ -104,7 +104,7 @@ pub async fn run(
         print::json(&json!({ "schema": 1, "hosts": rows }))?;
     } else if !args.dry_run {
         print::note("the servers are prepared");
-        print::note(format!("next: {}", hints.command("up -d")));
+        print::note(format!("next: {}", hints.command("up")));
     }
     Ok(Exit::Done)
 }

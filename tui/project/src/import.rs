@@ -170,7 +170,7 @@ fn steps(imported: &Imported, files: &[PathBuf], args: &Import) -> Vec<(String, 
             format!("{}{} down", compose_program(), named.chain(profiles).collect::<String>());
         steps.push((down, "keeps named volumes and bind mounts; copy any other data first"));
     }
-    steps.push((format!("levelhead up -d{file}"), ""));
+    steps.push((format!("levelhead up{file}"), ""));
     if imported.starts_at_boot {
         steps.push((
             format!("levelhead {} install{file}", tui_session::launchd::service_verb()),

@@ -144,7 +144,7 @@ pub fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) -> Outcom
             file.display()
         ));
     }
-    print::note(format!("next: {}", global.hints(file).command("up -d")));
+    print::note(format!("next: {}", global.hints(file).command("up")));
     Ok(Exit::Done)
 }
 
@@ -215,7 +215,7 @@ fn from_project(
     if !args.hosts.is_empty() {
         print::note(format!("on a new server, first run: {}", hints.command("host setup")));
     }
-    print::note(format!("next: {}", hints.command(if site.is_some() { "up -d" } else { "dev" })));
+    print::note(format!("next: {}", hints.command(if site.is_some() { "up" } else { "dev" })));
     Ok(Exit::Done)
 }
 
@@ -272,7 +272,7 @@ fn extend(args: &Init, global: &Global, catalogue: &ProviderRegistry) -> Outcome
     }
     ignored.iter().for_each(print::note);
     print_notes(&added.notes);
-    print::note(format!("next: {}", hints.command("up -d")));
+    print::note(format!("next: {}", hints.command("up")));
     Ok(Exit::Done)
 }
 

@@ -25,7 +25,7 @@ pub async fn run(context: &Context) -> Outcome {
     if context.global.json {
         print::json(&serde_json::json!({ "releases": releases }))?;
     } else if releases.is_empty() {
-        print::note(format!("no releases yet; `{}` makes one", context.command("up -d")));
+        print::note(format!("no releases yet; `{}` makes one", context.command("up")));
     } else {
         let heading = "RELEASE TIME AUTHOR COMMIT RESULT CHANGES";
         table(heading, releases.iter().map(row)).into_iter().for_each(print::line);

@@ -62,7 +62,7 @@ pub fn undeployed_lines(context: &Context, all: &[Undeployed]) -> Vec<String> {
         groups.entry(edit.summary()).or_default().push(edit.group.as_str());
     }
     let line = |(detail, groups): (String, Vec<&str>)| {
-        let (groups, up) = (groups.join(", "), context.command("up -d"));
+        let (groups, up) = (groups.join(", "), context.command("up"));
         format!("{groups}: the working copy differs from the release ({detail}); `{up}` deploys it")
     };
     groups.into_iter().map(line).collect()

@@ -44,7 +44,6 @@ struct InCheckout {
 pub enum Forwarded {
     Ended(u8),
     Local,
-    Arrived,
     Live(Box<Context>),
 }
 
@@ -90,7 +89,6 @@ impl Checkout {
         Ok(match self.command.forward()? {
             driver_server::Forwarded::Ended(code) => Forwarded::Ended(code),
             driver_server::Forwarded::Local => Forwarded::Local,
-            driver_server::Forwarded::Arrived => Forwarded::Arrived,
             driver_server::Forwarded::Live(run) => {
                 Forwarded::Live(Box::new(self.cli.load(*run, Purpose::Manage)?))
             }

@@ -234,7 +234,7 @@ impl Context {
         self.hints.command(words)
     }
 
-    /// The command that starts a background driver. It is `up -d`, unless that could undo live
+    /// The command that starts a background driver. It is `up`, unless that could undo live
     /// edits or lose the variables of the last `up`.
     pub fn supervise_command(&self) -> String {
         let file = &self.loaded.shape;
@@ -244,7 +244,7 @@ impl Context {
                 && live.counts() == file.with_scale_of(live).with_dropped_trials_of(live).counts()
                 && live.offs() == file.offs()
         });
-        self.command(if is_as_declared { "up -d" } else { "driver -d" })
+        self.command(if is_as_declared { "up" } else { "driver -d" })
     }
 
     /// The edit that makes the file's content the desired shape.

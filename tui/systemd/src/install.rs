@@ -47,7 +47,7 @@ pub(super) async fn run(
     // A driver would apply the file without showing a plan.
     if context.config.applied().is_none() && Record::read(context)?.is_none() {
         let text = "the run has not been started yet; nothing was changed";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead up -d"));
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
     }
     let mut service = write_and_enable(context, is_system, listening).await?;
     if service.record.pending.is_some() {

@@ -36,7 +36,7 @@ use super::{
 const POLL_PERIOD: Duration = Duration::from_millis(200);
 /// By then launchd has killed a driver that ignores SIGTERM.
 const STOP_TIMEOUT: Duration = Duration::from_secs(plist::EXIT_TIMEOUT_SECS + 10);
-const WITHOUT_LAUNCHD: &str = "`levelhead up -d` supervises the run without launchd";
+const WITHOUT_LAUNCHD: &str = "`levelhead up` supervises the run without launchd";
 
 pub(super) struct Agent {
     pub(super) label: String,

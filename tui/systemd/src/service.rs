@@ -200,7 +200,7 @@ impl<'c> Service<'c> {
         Err(Failure::new(Exit::Refused, text).hint(suggest(verb)))
     }
 
-    /// Refuses a driver that belongs to neither the unit nor `up -d`, and a unit of the same name
+    /// Refuses a driver that belongs to neither the unit nor `up`, and a unit of the same name
     /// in another directory.
     pub(super) async fn require_control(&self) -> Result<(), Failure> {
         let properties = self.manager.properties().await?;

@@ -89,7 +89,7 @@ impl Unit {
         let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
         let output = output.map_err(|error| {
             Failure::new(Exit::Unavailable, format!("cannot run systemctl: {error}"))
-                .hint("`levelhead up -d` supervises the run without systemd")
+                .hint("`levelhead up` supervises the run without systemd")
         })?;
         if output.status.success() {
             return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
@@ -99,9 +99,9 @@ impl Unit {
         let why = stderr.lines().next().unwrap_or_default();
         let hint = match (*verb, self.is_system) {
             ("show", false) => "log in as this user, or install with --system as root; \
-                                `levelhead up -d` supervises the run without systemd"
+                                `levelhead up` supervises the run without systemd"
                 .to_owned(),
-            ("show", true) => "`levelhead up -d` supervises the run without systemd".to_owned(),
+            ("show", true) => "`levelhead up` supervises the run without systemd".to_owned(),
             _ => self.log_command(),
         };
         let text = format!("`systemctl --{} {verb}` failed: {why}", self.scope());

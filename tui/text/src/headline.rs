@@ -44,7 +44,7 @@ pub struct Headline {
     pub causes: Vec<String>,
     /// Such as `5 of 7 nodes ready`.
     pub counts: String,
-    /// The arguments of the command to run next, such as `up -d`.
+    /// The arguments of the command to run next, such as `up`.
     pub remedy: Option<&'static str>,
     /// The state of the nodes, which gives the line the prefix that scripts look for.
     state: RunState,
@@ -79,7 +79,7 @@ impl Headline {
                 Some("orphans list")
             }
             Condition::Unsupervised if rollback.is_none() => Some("driver -d"),
-            Condition::Unsupervised | Condition::RolledBack | Condition::Down => Some("up -d"),
+            Condition::Unsupervised | Condition::RolledBack | Condition::Down => Some("up"),
         };
 
         let mut causes = Vec::from_iter(rollback);
@@ -286,6 +286,6 @@ mod tests {
 
         let empty = RunView { want: 0, ready: 0, groups: Vec::new(), ..running };
         let down = Headline::without_driver(&empty, &Features::default());
-        assert_eq!((down.to_string().as_str(), down.remedy), ("down", Some("up -d")));
+        assert_eq!((down.to_string().as_str(), down.remedy), ("down", Some("up")));
     }
 }

@@ -229,7 +229,7 @@ fn back_up(model: &Model, volume: &ResourceName, width: usize) -> Content {
 
 fn quit(model: &Model, width: usize) -> Content {
     let embedded = "Quitting also stops the driver. The nodes keep running but are not supervised. \
-        Run `levelhead up -d` to supervise them in the background.";
+        Run `levelhead up` to supervise them in the background.";
     let applying = "An apply is in progress. It continues after you quit.";
     let edits: Vec<String> =
         model.draft.iter().map(|(group, want)| format!("{group}={want}")).collect();

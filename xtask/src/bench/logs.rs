@@ -32,7 +32,7 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
     let levelhead = Cmd::new("").args([binary.display()]).args(["--state-dir", "state"]);
     let shell = Shell::at(dir.path());
     let measured = shell
-        .read(&levelhead.clone().args(["up", "--yes"]))
+        .read(&levelhead.clone().args(["up", "--once", "--yes"]))
         .and_then(|_| compare(&binary, dir.path()));
     shell.read(&levelhead.args(["down", "--yes"]))?;
     measured

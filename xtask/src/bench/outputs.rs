@@ -36,7 +36,7 @@ fn compare(binary: &Path, job: &str, paths: &str, check: &str) -> Result<()> {
     let rig = Rig::start_at(binary, vec![HOST.into()], "", job)?;
     rig.sh(&format!(
         "mkdir code; touch code/file; head -c 1GB /dev/urandom >payload; {}",
-        levelhead("up")
+        levelhead("up --once")
     ))?;
     let scp = format!("scp -O -q -F ssh_config {paths}");
     let commands = [levelhead("run web"), format!("{scp}; sync copy"), scp];

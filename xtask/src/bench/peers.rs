@@ -42,7 +42,7 @@ pub(super) fn compare(shell: &Shell, binary: &Path) -> Result<()> {
     let rig = Rig::start_at(binary, vec![CLIENT.into(), SERVER.into()], NETWORK, &groups)?;
     let read = |name| fs::read_to_string(rig.dir.path().join(name)).map(|it| it.trim().to_owned());
     fs::write(rig.dir.path().join("nginx.conf"), NGINX)?;
-    rig.sh(&format!("truncate -s {MEGABYTES}MB payload; {}", levelhead("up")))?;
+    rig.sh(&format!("truncate -s {MEGABYTES}MB payload; {}", levelhead("up --once")))?;
     let mut addresses = [read("address")?, String::new(), String::new()];
     for ((port, options), address) in TUNNELS.into_iter().zip(&mut addresses[1..]) {
         *address = format!("127.0.0.1:{port}");

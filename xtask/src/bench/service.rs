@@ -51,7 +51,7 @@ impl Setup {
         let levelhead = Cmd::new("").args([binary.display()]).args(["--state-dir", "state"]);
         let levelhead = levelhead.env("HOME", dir.display());
         let setup = Self { levelhead, shell: Shell::at(dir), peers: Vec::new() };
-        setup.shell.read(&setup.levelhead.clone().args(["up", "--yes"]))?;
+        setup.shell.read(&setup.levelhead.clone().args(["up", "--once", "--yes"]))?;
         Ok(setup)
     }
 

@@ -207,14 +207,14 @@ fn compare_starts(binary: &Path) -> Result<()> {
     let nodes = usize::from(count) * NODES_PER_HOST;
     let group = format!("count = {nodes}\nboot.command = ['sleep', '3600']\n");
     let rig = Rig::start(binary, count, &group)?;
-    let first = rig.sh(&levelhead("up"))?;
+    let first = rig.sh(&levelhead("up --once"))?;
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         rig.sh(&levelhead("down"))?;
         rig.sh(LOG_OUT)?;
         theirs.push(rig.sh(PEER_UP)?);
         rig.sh(PEER_DOWN)?;
-        ours.push(rig.sh(&levelhead("up"))?);
+        ours.push(rig.sh(&levelhead("up --once"))?);
     }
     rig.sh(&levelhead("down"))?;
     let [ours, theirs] = [ours, theirs].map(median);

@@ -49,7 +49,7 @@ fn run(install: Cmd, prefix: &str, platform: Platform) -> Result<()> {
         Shell::at(&project).run(&cmd)
     };
     levelhead("init")?;
-    let result = ["up -d --yes", "status", "logs web-0"].into_iter().try_for_each(levelhead);
+    let result = ["up --yes", "status", "logs web-0"].into_iter().try_for_each(levelhead);
     // Run `down` even after a failure, so that no node is left behind.
     result.and(levelhead("down --yes"))
 }

@@ -275,7 +275,7 @@ impl Site {
     }
 
     pub(super) fn up_line(&self) -> String {
-        format!("up -d -m {}", self.project.version)
+        format!("up -m {}", self.project.version)
     }
 
     pub(super) fn timeout(&self) -> String {

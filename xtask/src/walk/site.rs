@@ -106,7 +106,7 @@ impl Site {
         self.project.has_canary = false;
         self.project.new_version(Fault::None);
         self.up(if self.has_live_edits { "--reset" } else { "" })?.or_break(Promise::Converges)?;
-        Promise::Converges.require(self.driver()?.is_some(), "`up -d` left no driver")?;
+        Promise::Converges.require(self.driver()?.is_some(), "`up` left no driver")?;
         Promise::Converges.within(self.patience, || self.runs_declared_slots())?;
         Promise::Ships.within(self.patience, || self.serves_working_copy())?;
         for node in processes::nodes()? {

@@ -9,7 +9,7 @@ use reconciler_core::plan::DeleteVolumes;
 
 use super::{error::RequestError, http::Client, old_keys::FIRST_VERSION};
 
-pub(crate) const UPGRADE_HINT: &str = "run `levelhead driver --stop` and `levelhead up -d` on its \
+pub(crate) const UPGRADE_HINT: &str = "run `levelhead driver --stop` and `levelhead up` on its \
     machine, or `levelhead systemd upgrade` under systemd; the nodes keep running";
 
 /// The first version whose driver can read a change.

@@ -76,6 +76,6 @@ fn find(
 }
 
 fn nothing_yet() -> Refusal {
-    let hint = Some("levelhead up -d".to_owned());
+    let hint = Some("levelhead up".to_owned());
     Refusal { hint, ..refuse(RefusalKind::Invalid, "the run has no operations yet") }
 }

@@ -58,7 +58,7 @@ fn refusal(MoveRequest { volume, to, .. }: &MoveRequest, why: &MoveRefusal) -> R
             (Invalid, "follow \"To another provider\" in docs/concepts/volumes.md".to_owned())
         }
         MoveRefusal::UnknownHost => (Invalid, "levelhead host list".to_owned()),
-        MoveRefusal::Down => (Forbidden, "levelhead up -d".to_owned()),
+        MoveRefusal::Down => (Forbidden, "levelhead up".to_owned()),
         MoveRefusal::External(_) => (
             Forbidden,
             "run `levelhead down`, copy its data yourself, and change its `host` in the file"

@@ -327,9 +327,7 @@ impl StateRef<'_> {
         };
 
         if self.shape.origin().down {
-            return Err(
-                refuse(RefusalKind::Invalid, "the run is down").with_hint("levelhead up -d")
-            );
+            return Err(refuse(RefusalKind::Invalid, "the run is down").with_hint("levelhead up"));
         }
         let message = format!("group `{name}` has no nodes");
         Err(refuse(RefusalKind::Invalid, message).with_hint(format!("levelhead scale {name}=1")))

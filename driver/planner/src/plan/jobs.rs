@@ -49,7 +49,7 @@ impl StateRef<'_> {
             let hint = format!("to restart a service, run `levelhead restart {name}`");
             Err(invalid(format!("group `{name}` is not a job"), hint))
         } else if self.shape.origin().down {
-            Err(invalid("the run is down".to_owned(), "run `levelhead up -d` first".to_owned()))
+            Err(invalid("the run is down".to_owned(), "run `levelhead up` first".to_owned()))
         } else if spec.count == 0 {
             let hint = format!(
                 "for a job that runs only on request, set `count = 1` and `schedule = \"manual\"` \

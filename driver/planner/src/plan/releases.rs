@@ -28,7 +28,7 @@ impl StateRef<'_> {
     pub(super) fn check_restorable(&self, groups: &[GroupId]) -> Result<(), Refusal> {
         self.all_known(groups)?;
         if self.shape.origin().down {
-            let hint = Some("`levelhead up -d` starts it with the code that is on disk".to_owned());
+            let hint = Some("`levelhead up` starts it with the code that is on disk".to_owned());
             return Err(Refusal {
                 hint,
                 ..refuse(RefusalKind::Invalid, "the run is down".to_owned())

@@ -72,8 +72,6 @@ pub enum Forwarded {
     Ended(u8),
     /// It runs on this machine.
     Local,
-    /// Like `Local`, and a move has left the run here without a driver.
-    Arrived,
     /// It needs only the server's live shape.
     Live(Box<RunOnServer>),
 }
@@ -509,11 +507,10 @@ impl Checkout {
             (None, Deploy::Ask { .. } | Deploy::Reviewed) => self.stay(&mut from)?,
         }
         let Location::On(server) = &mut from else {
-            if how == Deploy::Plan || !was_moving {
-                return Ok(Forwarded::Local);
+            if how != Deploy::Plan && was_moving {
+                self.finish_move_here(&fleet)?;
             }
-            self.finish_move_here(&fleet)?;
-            return Ok(Forwarded::Arrived);
+            return Ok(Forwarded::Local);
         };
         self.conclude(server, &fleet, |server, standbys| {
             if frees_hosts {
@@ -609,7 +606,7 @@ impl Checkout {
         let Location::On(server) = &mut to else {
             moved?;
             self.finish_move_here(fleet)?;
-            return Ok(Forwarded::Arrived);
+            return Ok(Forwarded::Local);
         };
         // The remote command must be concluded after a failure too, so that the server loses its key.
         self.conclude(server, fleet, |server, _standbys| {

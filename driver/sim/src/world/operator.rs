@@ -97,6 +97,7 @@ impl Operator {
 
     /// Runs `up` once for each saved file that waits for it.
     fn follow_advice(&mut self, driver: &EventLoop) {
+        // tidy: reads the advice of `status`, as a person does
         if !driver.file_problem().is_some_and(|problem| problem.contains("run `levelhead up`")) {
             return;
         }

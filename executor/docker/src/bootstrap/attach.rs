@@ -39,7 +39,7 @@ pub(crate) async fn run(
     if !container.takes_keys {
         return Err(AccessError::failed(
             "its container was created with its input closed; set `boot.stdin = \"open\"`, and \
-             run `levelhead up -d` to replace it",
+             run `levelhead up` to replace it",
         ));
     }
     let terminal = match provider.terminals.get(id) {

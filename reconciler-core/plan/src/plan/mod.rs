@@ -21,6 +21,7 @@ mod resources;
 mod saves;
 mod step;
 mod stored;
+mod supervision;
 mod text;
 
 pub use change::{Change, ChangeKind};
@@ -50,3 +51,5 @@ pub use guardrails::{Guarded, judge_actions};
 pub use listings::{ended_groups, providers_of_group, providers_to_list, unlisted_provider};
 #[doc(hidden)]
 pub use saves::{NeedsUp, needs_up};
+#[doc(hidden)]
+pub use supervision::{NeedsDriver, needs_driver};

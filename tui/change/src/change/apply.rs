@@ -16,7 +16,8 @@ use tokio::time::Instant;
 use tui_session::{
     args::{flags::ApplyFlags, hash::HashPrefix},
     attach::Session,
-    context::who,
+    background::launcher::{Launcher, Starter},
+    context::{Context, who},
     driver_gone, logging,
     output::{
         deploy_text,
@@ -318,11 +319,39 @@ async fn execute(
     let opening = Session::open(context, StartMode::Waiting, flags.pace);
     let mut session = deadline.wait("the driver's response", opening).await??;
     let mut stops = StopSignals::listen()?;
+    // `up` decides about its driver itself, and a step leaves that to its command. A run that is
+    // billed already has no driver because the user wants none.
+    let may_leave_driver = session.is_own()
+        && !request.is_step
+        && !matches!(edit, Edit::File { .. } | Edit::Down)
+        && !is_billed_or_timed(context);
     let outcome =
         apply_and_wait(request, &mut session, edit, shown, deletion, (renewed, turn), &mut stops)
             .await;
     turn.stops = Some(stops);
-    finish(session, outcome).await
+    let was_accepted = outcome.as_ref().err().is_none_or(|failure| failure.exit == Exit::TimedOut);
+    let outcome = finish(session, outcome).await;
+    if may_leave_driver && was_accepted && is_billed_or_timed(context) {
+        Box::pin(leave_driver(context, flags)).await?;
+    }
+    outcome
+}
+
+/// True if a machine costs money, or a `ttl` is running. The change reports an unreadable journal.
+fn is_billed_or_timed(context: &Context) -> bool {
+    let Ok(Some(cost)) = Offline::cost(&context.paths) else { return false };
+    !cost.per_hour.is_zero() || cost.groups.iter().any(|group| group.expires_at.is_some())
+}
+
+/// A run whose jobs had all finished has no driver, and `run`, `restart` or `scale` may rent again.
+async fn leave_driver(context: &Context, flags: &ApplyFlags) -> Result<(), Failure> {
+    let launcher = Launcher::new(Starter::Change, false);
+    let (_, pid) = launcher.connect_lasting(context, flags.pace).await?;
+    launcher.release().await;
+    print::note(format!(
+        "supervised in the background by process {pid}, until `down` or `driver --stop`"
+    ));
+    Ok(())
 }
 
 async fn apply_and_wait(
@@ -338,7 +367,7 @@ async fn apply_and_wait(
     if flags.detach && session.is_own() {
         let failure = Failure::new(Exit::Usage, "--detach needs a running driver");
         return Err(failure.hint(if matches!(edit, Edit::File { .. }) {
-            "levelhead up -d --detach"
+            "levelhead up --detach"
         } else {
             "levelhead driver -d"
         }));

@@ -200,15 +200,6 @@ pub(super) async fn show(
         obstacles.iter().flat_map(|obstacle| &obstacle.cause).for_each(print::note);
         ending.extend(next_step(context, edit, view, obstacles));
     }
-    if !held && session.is_own() && view.has_work() {
-        let unsupervised =
-            "the nodes are running but not supervised; run a driver to restart them on failure";
-        // `up` could undo the live edit that was just made.
-        let drive =
-            context.command(if matches!(edit, Edit::File { .. }) { "up -d" } else { "driver -d" });
-        ending.push(unsupervised.to_owned());
-        ending.push(format!("next: {drive}   (or `console`, for a dashboard)"));
-    }
     if deploy.is_some() {
         print::end_with(ending);
     } else {

@@ -75,7 +75,8 @@ pub(super) async fn run(
             }
             failure = session.own.failed() => return Err(failure),
             reason = stops.requested() => {
-                print::note("interrupted; the change was accepted, and continues whenever a driver is running");
+                let when = if session.is_own() { "whenever a driver is running" } else { "in the driver" };
+                print::note(format!("interrupted; the change was accepted, and continues {when}"));
                 return Ok(exit_of(reason));
             }
             () = tokio::time::sleep_until(deadline.until()) => {

@@ -6,8 +6,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 pub(crate) const COMMAND_AFTER_DASHES: &str =
     "a command goes after `--`, as in `levelhead run web -- ls -l`";
-const BUILDS: &str =
-    "`levelhead up -d` always builds, and `levelhead plan` builds without deploying";
+const BUILDS: &str = "`levelhead up` always builds, and `levelhead plan` builds without deploying";
 const CONTEXT: &str = "`--grep PATTERN -C N` shows N lines before and after each match";
 
 /// A verb, a word that it does not take, and the advice. An empty verb is for unknown verbs.

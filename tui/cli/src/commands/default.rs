@@ -52,7 +52,7 @@ fn describe(
     let context = Context::open(global, catalogue, file)?;
     if !context.is_driven()? && Offline::open(&context.paths)?.is_blank() {
         let run = &context.loaded.shape.run;
-        let (plan, up) = (context.command("plan"), context.command("up -d"));
+        let (plan, up) = (context.command("plan"), context.command("up"));
         let next = format!("`{plan}` previews the changes, `{up}` applies them");
         return Ok((
             format!("{shown} declares the run `{run}`, which has not been started yet"),

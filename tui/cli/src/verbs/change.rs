@@ -17,7 +17,8 @@ use tui_session::{
 };
 
 use crate::commands::deploy::{
-    apply, down, env, migrate, scale, start_stop, start_stop::Action, up, update,
+    apply, down, env, migrate, scale, start_stop, start_stop::Action, supervision::Supervision, up,
+    update,
 };
 
 #[derive(Debug, Subcommand)]
@@ -49,6 +50,8 @@ pub(crate) enum ChangeVerb {
         #[arg(long, value_name = "PLAN_FILE")]
         plan: Option<PathBuf>,
         #[command(flatten)]
+        supervision: Supervision,
+        #[command(flatten)]
         reset: ResetFlags,
         #[command(flatten)]
         flags: ApplyFlags,
@@ -58,10 +61,7 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         file: FileArg,
         #[command(flatten)]
-        supervision: up::Supervision,
-        /// Describe the release in `levelhead history`.
-        #[arg(short, long, value_name = "TEXT")]
-        message: Option<String>,
+        up: up::UpFlags,
         #[command(flatten)]
         how: ConfirmFlags,
         #[command(flatten)]
@@ -157,16 +157,17 @@ impl ChangeVerb {
                 let target = target.local_if(offline, "plan --offline")?;
                 plan::run(&target.applying(reset)?, offline, detailed_exitcode).await
             }
-            Self::Apply { confirm, plan, flags, reset, .. } => {
+            Self::Apply { confirm, plan, supervision, flags, reset, .. } => {
                 let confirm = apply::Confirm { hash: confirm, plan };
-                apply::run(&target.applying(reset)?, confirm, &flags).await
+                apply::run(target.applying(reset)?, confirm, supervision, reset.allowed(), &flags)
+                    .await
             }
-            Self::Up { supervision, message, how, flags, reset, .. } => {
-                let context = target.local_if(supervision.background, "up -d")?.applying(reset)?;
+            Self::Up { up, how, flags, reset, .. } => {
+                let context = target.applying(reset)?;
                 if driver_config::stand_in::is_used(target.file) && !reset.force {
                     tui_dev::checkouts::check(&context, "up")?;
                 }
-                up::run(context, (supervision, message.as_deref()), &how, &flags).await
+                up::run(context, &up, reset.allowed(), &how, &flags).await
             }
             Self::Dev(_) => {
                 unreachable!("`dev` has an exit code of its own, and is run before this")

@@ -41,7 +41,7 @@ pub struct ApplyFlags {
     /// Apply the change outside the maintenance windows. The reason is journaled.
     #[arg(long, value_name = "REASON", value_parser = reason)]
     pub override_maintenance: Option<String>,
-    /// Return once the change is accepted, without waiting for nodes. Needs a running driver.
+    /// Return once the change is accepted, without waiting for nodes. Needs a driver that stays.
     #[arg(long)]
     pub detach: bool,
     /// Stop waiting after this time and exit with 75. An accepted change is not undone.

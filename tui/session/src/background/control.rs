@@ -6,7 +6,7 @@
 use std::{
     fs::{self, File},
     io::{self, Write as _},
-    os::unix::fs::FileTypeExt as _,
+    os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _},
     path::PathBuf,
     time::Duration,
 };
@@ -31,7 +31,7 @@ pub enum Request {
     Stop = b's',
     /// Stop once the run has converged without nodes. A later `up` cancels this.
     StopWhenDown = b'd',
-    /// Outlive the `up --logs` that started the driver.
+    /// Outlive the command that started the driver, such as `dev`.
     Stay = b'k',
 }
 
@@ -39,12 +39,23 @@ fn path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("background.fifo")
 }
 
+/// Exists if the reader of the pipe gives way to a driver in the foreground.
+fn replaceable_mark(paths: &StatePaths) -> PathBuf {
+    paths.dir().join("background.replaceable")
+}
+
 /// The driver's end of the pipe.
 pub struct Requests(pipe::Receiver);
 
 impl Requests {
     /// Creates a new pipe. The caller must hold the run's lock, or a [claim](super::claim).
-    pub fn listen(paths: &StatePaths) -> io::Result<Self> {
+    pub fn listen(paths: &StatePaths, is_replaceable: bool) -> io::Result<Self> {
+        if is_replaceable {
+            File::options().create(true).append(true).mode(0o600).open(replaceable_mark(paths))?;
+        } else {
+            executor_util::atomic_file::if_found(fs::remove_file(replaceable_mark(paths)))?;
+        }
+
         let path = path(paths);
         // If the old pipe is still there, creating the new one reports it.
         drop(fs::remove_file(&path));
@@ -74,6 +85,11 @@ impl BackgroundDriver {
         let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let file = File::from(rustix::fs::open(path(paths), flags, Mode::empty()).ok()?);
         file.metadata().ok()?.file_type().is_fifo().then_some(Self(file))
+    }
+
+    /// Like [`Self::find`], for a driver that a command such as `up` has left behind.
+    pub fn find_replaceable(paths: &StatePaths) -> Option<Self> {
+        if replaceable_mark(paths).exists() { Self::find(paths) } else { None }
     }
 
     /// Returns false if the driver has exited.

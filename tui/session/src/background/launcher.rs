@@ -1,7 +1,7 @@
 //! Starts a driver as a separate process, in place of an embedded one.
 //!
 //! The driver's stdin is a pipe from this process. When it closes, the driver exits unless a plan
-//! was confirmed, so a failed or killed `up -d` leaves nothing behind. The driver closes its stdout
+//! was confirmed, so a failed or killed `up` leaves nothing behind. The driver closes its stdout
 //! once it has decided.
 
 use std::{
@@ -106,6 +106,12 @@ impl Launcher {
                 Ok(_) | Err(_) => tokio::time::sleep(POLL_PERIOD * 10).await,
             }
         }
+    }
+
+    /// True if this command has started the driver with the process ID `pid`.
+    pub fn has_started(&self, pid: u32) -> bool {
+        let started = self.started.lock().unwrap_or_else(PoisonError::into_inner);
+        started.as_ref().and_then(Child::id) == Some(pid)
     }
 
     /// Lets go of the driver that this command started, and waits until it exits or stays.

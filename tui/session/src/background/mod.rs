@@ -1,4 +1,4 @@
-//! Starts and stops the driver that `up -d` leaves running.
+//! Starts and stops the driver that `up` leaves running.
 
 pub mod claim;
 pub mod control;

@@ -242,7 +242,7 @@ impl From<StartError> for Failure {
 /// The hint for a journal that cannot be opened.
 pub fn open_error_hint(error: &OpenError) -> String {
     match error {
-        OpenError::Missing { .. } => "`levelhead up -d` starts the run".to_owned(),
+        OpenError::Missing { .. } => "`levelhead up` starts the run".to_owned(),
         OpenError::OtherRun { .. } => {
             "pass this run's own directory with --state-dir DIR".to_owned()
         }

@@ -483,7 +483,7 @@ fn a_deploy_fits_a_screen_and_the_one_step_after_a_failed_migration_works() {
     }
     assert_eq!(failed.matches("next: ").count(), 1, "{failed}");
     let next = failed.lines().last().unwrap().strip_prefix("next: ").unwrap();
-    assert!(world.expect(0, &["status"]).out.contains("\nnext: levelhead up -d"));
+    assert!(world.expect(0, &["status"]).out.contains("\nnext: levelhead up"));
     project.remove("fail-migrate-4");
     assert_eq!(world.paste(&format!("{next} --yes")).code, 0);
     assert_eq!(project.served(), "4");

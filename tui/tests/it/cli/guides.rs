@@ -62,7 +62,7 @@ fn starter_file_works_as_documented() {
     follow(&world, section(INSTALL, "The starter file"), |line, text| match line {
         "levelhead init" => adopt(&world),
         "levelhead plan" => assert!(text.contains("Plan: "), "{text}"),
-        "levelhead up -d --yes" => {
+        "levelhead up --yes" => {
             let nodes = nodes.next().unwrap();
             assert!(text.contains(&format!("converged: {nodes} of {nodes}")), "{text}");
             assert_eq!(world.pids().len(), nodes);

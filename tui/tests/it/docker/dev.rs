@@ -47,7 +47,7 @@ fn save_builds_again_a_second_interrupt_kills_and_an_adopted_volume_is_guarded()
     assert!(
         laptop.expect(71, "cd ../feature; levelhead dev -f dev.toml").contains("has the data of")
     );
-    laptop.expect(0, "cd ../feature; levelhead up --yes");
+    laptop.expect(0, "cd ../feature; levelhead up --once --yes");
     assert!(laptop.expect(71, "cd ../feature; levelhead down -vy").contains("/main uses"));
     laptop.expect(0, &format!("docker volume inspect test-{uuid}"));
 }

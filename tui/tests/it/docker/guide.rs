@@ -20,7 +20,7 @@ fn docker_guide_works() {
     fs::write(fleet.world.dir().join("web-stack.toml"), own).unwrap();
     let mut nodes = [5, 4].into_iter();
     follow(&fleet.world, GUIDE, |line, text| match line {
-        "levelhead up -d web-stack.toml --yes" => {
+        "levelhead up web-stack.toml --yes" => {
             let nodes = nodes.next().unwrap();
             assert!(text.contains(&format!("converged: {nodes} of {nodes}")), "{text}");
             assert_eq!(fleet.nodes().len(), nodes);

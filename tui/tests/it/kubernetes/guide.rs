@@ -15,7 +15,7 @@ fn kubernetes_guide_works() {
         fs::write(world.file(), format!("uuid = \"{}\"\n{EXAMPLE}", world.uuid())).unwrap();
         let mut pages = ["blue", "green"].into_iter();
         follow(&world, GUIDE, |line, text| match line {
-            "levelhead up -d --yes" => assert!(text.contains("converged: 3 of 3"), "{text}"),
+            "levelhead up --yes" => assert!(text.contains("converged: 3 of 3"), "{text}"),
             "kubectl get pods,services" => assert!(text.contains("service/demo-web"), "{text}"),
             "levelhead logs web" => assert!(text.contains("response:200"), "{text}"),
             _ if line.contains("wget") => assert!(text.contains(pages.next().unwrap()), "{text}"),

@@ -41,7 +41,7 @@ fn exec_guide_works() {
         "levelhead doctor --provider mine" => {
             assert!(text.contains("the provider passed the conformance checks"), "{text}");
         }
-        "levelhead up -d --yes" => assert!(text.contains("converged: 1 of 1"), "{text}"),
+        "levelhead up --yes" => assert!(text.contains("converged: 1 of 1"), "{text}"),
         "levelhead scale web=2 --yes" => assert_eq!(rented(&world), 2, "{text}"),
         "curl -s http://127.0.0.1:8080/" => assert!(text.starts_with("web-"), "{text}"),
         "levelhead exec web-1 -- hostname" => assert_eq!(text, "h2\n"),

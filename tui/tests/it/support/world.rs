@@ -31,6 +31,9 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a watch may go on before `status` is asked anyway.
 const WATCH_MAX: Duration = Duration::from_secs(2);
 
+/// The flags with which `up` leaves no driver, whatever the file declares.
+const ONCE: [&str; 2] = ["--once", "--allow=unsupervised"];
+
 /// Is set once a test uses the Docker Engine, which all tests share.
 pub(crate) static USES_ENGINE: AtomicBool = AtomicBool::new(false);
 
@@ -73,6 +76,8 @@ pub(crate) struct World {
     named: PathBuf,
     /// The words before the binary in every command, such as those that enter a namespace.
     prefix: Vec<String>,
+    /// See [`World::supervised`].
+    is_supervised: bool,
     dir: TempDir,
 }
 
@@ -141,10 +146,25 @@ impl World {
         let uuid = uuid::Uuid::new_v4().to_string();
         let named = dir.path().join("cluster.toml");
         watchdog::register(&uuid, &state);
-        let world =
-            Self { drivers: Vec::new(), uuid, version: 2, state, named, prefix: Vec::new(), dir };
+        let world = Self {
+            drivers: Vec::new(),
+            uuid,
+            version: 2,
+            state,
+            named,
+            prefix: Vec::new(),
+            is_supervised: false,
+            dir,
+        };
         world.write(body);
         world
+    }
+
+    /// Lets `up` and `apply` leave a driver, as they do for a user. Most tests control their drivers
+    /// themselves, so [`Self::command`] otherwise adds [`ONCE`] to those verbs, unless they have `-d`.
+    pub(crate) fn supervised(mut self) -> Self {
+        self.is_supervised = true;
+        self
     }
 
     /// Replaces the config file atomically with a header and `body`.
@@ -198,7 +218,7 @@ impl World {
     }
 
     /// A `levelhead` command with `words` as arguments. `FILE` is replaced by the config file's
-    /// path.
+    /// path. `up` leaves no driver, unless the run is [supervised](Self::supervised).
     pub(crate) fn command(&self, words: &[&str]) -> Command {
         let mut command = self.program(env!("CARGO_BIN_EXE_levelhead"));
         for variable in ["LEVELHEAD_STATE_DIR", "LEVELHEAD_FILE", "LEVELHEAD_CONFIG", "RUST_LOG"] {
@@ -214,6 +234,13 @@ impl World {
                 "FILE" => command.arg(file),
                 word => command.arg(word),
             };
+        }
+
+        let applies_file = matches!(words.first(), Some(&("up" | "apply")));
+        let chooses =
+            words.iter().any(|word| ["-d", "--once", "--dry-run", "--help"].contains(word));
+        if applies_file && !chooses && !self.is_supervised {
+            command.args(ONCE);
         }
         command
     }

@@ -59,7 +59,7 @@ fn check_step(vast: &Vast, world: &World, line: &str, text: &str) {
             assert!(text.contains("passed the conformance") && !text.contains("skipped"), "{text}");
             assert!(vast.live().is_empty());
         }
-        "levelhead up -d --yes --detach" => {
+        "levelhead up --yes --detach" => {
             until_true("the node runs and has logged", || {
                 world.run(&["logs"]).out.contains("step 1")
                     && world.run(&["status"]).out.contains("Running")

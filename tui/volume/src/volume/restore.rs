@@ -202,7 +202,7 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     }
     let record = known::volumes(context)?.remove(name).and_then(|known| known.record);
     if !context.is_driven()? && record.is_none_or(|record| record.state == ResourceState::Lost) {
-        print::note(format!("next: {}", context.command("up -d")));
+        print::note(format!("next: {}", context.command("up")));
     }
     Ok(exit)
 }

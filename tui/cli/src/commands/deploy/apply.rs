@@ -7,6 +7,7 @@ use std::{
 };
 
 use driver_protocol::{Plan, VIEW_SCHEMA};
+use reconciler_core::hazard::Allowed;
 use tui_change::change::{apply, entry, request::ChangeRequest};
 use tui_release::Intent;
 use tui_session::{
@@ -18,6 +19,8 @@ use tui_session::{
     output::exit::{Exit, Failure, Outcome, chain},
 };
 
+use super::supervision::{self, Supervision};
+
 /// Size limit for a saved plan, enough for several hundred thousand steps.
 const PLAN_BYTES_MAX: u64 = 256 << 20;
 
@@ -27,13 +30,33 @@ pub(crate) struct Confirm {
     pub(crate) plan: Option<PathBuf>,
 }
 
-pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
+pub(crate) async fn run(
+    mut context: Context,
+    confirm: Confirm,
+    supervision: Supervision,
+    allowed: Allowed,
+    flags: &ApplyFlags,
+) -> Outcome {
+    if let Some(exit) = Box::pin(supervision.prepare(&mut context, allowed, flags)).await? {
+        return Ok(exit);
+    }
+
+    let outcome = match Box::pin(apply(&context, confirm, &supervision.words("apply"), flags)).await
+    {
+        Ok(applied) => Box::pin(supervision.conclude(&context, applied, flags)).await,
+        Err(failure) => Err(failure),
+    };
+    supervision::release(&context).await;
+    outcome
+}
+
+async fn apply(context: &Context, confirm: Confirm, words: &str, flags: &ApplyFlags) -> Outcome {
     let file_edit = || tui_release::file_edit(context, Intent::Deploy { message: None });
     tui_systemd::add_host_binaries(context);
     let request = ChangeRequest::new(context, flags);
     let Some(path) = confirm.plan else {
         let how = ConfirmFlags { dry_run: false, confirm: confirm.hash };
-        return entry::run_request(request, file_edit()?, "apply", &how).await;
+        return entry::run_request(request, file_edit()?, words, &how).await;
     };
     let saved = read_saved(&path)?;
     let (hash, edit) = (saved.hash, file_edit()?);

@@ -65,7 +65,7 @@ pub(crate) enum EnvVerb {
 fn server() -> Result<&'static RunningCommand, Failure> {
     tui_server::running().ok_or_else(|| {
         let text = "only a deployed run with `[driver] host` owns its variables";
-        Failure::new(Exit::Refused, text).hint("edit the env file, and run `levelhead up -d`")
+        Failure::new(Exit::Refused, text).hint("edit the env file, and run `levelhead up`")
     })
 }
 

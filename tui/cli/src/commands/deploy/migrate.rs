@@ -34,7 +34,7 @@ pub(crate) async fn run(context: &Context, Migrate { group, to, change }: Migrat
         let text = format!(
             "cannot migrate group `{group}` to `{to}`: the file has changes that are not applied"
         );
-        return Err(Failure::new(Exit::Invalid, text).hint(context.command("up -d")));
+        return Err(Failure::new(Exit::Invalid, text).hint(context.command("up")));
     }
     let words = format!("migrate {group} --to {to}");
     let edit = Edit::Migrate { group, to };

@@ -8,6 +8,7 @@ pub(crate) mod node;
 mod old_code;
 pub(crate) mod scale;
 pub(crate) mod start_stop;
+pub(crate) mod supervision;
 pub(crate) mod up;
 pub(crate) mod update;
 pub(crate) mod validate;

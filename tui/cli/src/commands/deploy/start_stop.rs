@@ -44,7 +44,7 @@ impl Subjects {
         let groups = view.groups.iter().filter(|group| group.want > 0 && applies(group));
         let names: Vec<String> = groups.map(|group| group.group.to_string()).collect();
         if names.is_empty() && verb != "stop" {
-            let next = if view.has_work() { "levelhead status" } else { "levelhead up -d" };
+            let next = if view.has_work() { "levelhead status" } else { "levelhead up" };
             let text = format!("the run has no nodes to {verb}");
             return Err(Failure::new(Exit::Invalid, text).hint(next));
         }

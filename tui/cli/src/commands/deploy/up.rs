@@ -6,16 +6,13 @@ use clap::Args;
 use driver_api::Update;
 use driver_client::DriverClient;
 use driver_protocol::{Edit, RunState};
-use tui_change::change::{deadline::Deadline, entry, wait};
-use tui_daemon::{background, background::announce};
+use reconciler_core::hazard::Allowed;
+use tui_change::change::{entry, wait};
 use tui_inspect::logs;
 use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
-    background::{
-        claim,
-        launcher::{Launcher, Starter},
-    },
+    background::launcher::{Launcher, Starter},
     context::Context,
     driver_gone::{is_gone, watch_failure},
     output::{
@@ -28,66 +25,50 @@ use tui_session::{
 };
 use tui_text::command_hint::quoted;
 
-/// How the run is supervised once it is up.
-#[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct Supervision {
-    /// Leave a driver running in the background, unless one is running already.
-    #[arg(short = 'd', long)]
-    pub(crate) background: bool,
-    /// Stay in the foreground, supervise the nodes and follow their logs until Ctrl-C.
+use super::supervision::{self, Supervision};
+
+/// The flags of `up` that say what happens beside the change.
+#[derive(Debug, Args)]
+pub(crate) struct UpFlags {
+    #[command(flatten)]
+    pub(crate) supervision: Supervision,
+    /// Follow the logs of the nodes until Ctrl-C.
     #[arg(long, conflicts_with_all = ["detach", "json"])]
     logs: bool,
+    /// Describe the release in `levelhead history`.
+    #[arg(short, long, value_name = "TEXT")]
+    message: Option<String>,
 }
 
 pub(crate) async fn run(
     mut context: Context,
-    (supervision, message): (Supervision, Option<&str>),
+    up: &UpFlags,
+    allowed: Allowed,
     how: &ConfirmFlags,
     flags: &ApplyFlags,
 ) -> Outcome {
-    let Supervision { background, logs } = supervision;
-    if background
-        && !how.dry_run
-        && context.cluster()?.is_some()
-        && let Err(mut refusal) = context.check_may_lead()
+    if !how.dry_run
+        && let Some(exit) = Box::pin(up.supervision.prepare(&mut context, allowed, flags)).await?
     {
-        if refusal.exit == Exit::Refused && context.config.is_applied() {
-            return background::start(&context, Starter::Change, flags.pace).await;
-        }
-        let standby = "`levelhead driver -d` starts a standby without applying the file";
-        let has_standby = claim::holder(&context.paths).is_some();
-        refusal.details.extend((!has_standby).then(|| standby.to_owned()));
-        return Err(refusal);
+        return Ok(exit);
     }
-    // A driver on the server of `[driver] host` always stays.
-    let stays = background || tui_session::remote_command::current().is_some();
-    if (stays || logs) && context.remote.is_none() {
-        context.launcher = Some(Box::new(Launcher::new(Starter::Change, !stays)));
+
+    // The logs need a driver also after the change, so that of `--once` lasts as long as they do.
+    if up.logs && !up.supervision.stays() && context.remote.is_none() {
+        context.launcher = Some(Box::new(Launcher::new(Starter::Change, true)));
     }
-    let outcome = Box::pin(apply(&context, (supervision, message), how, flags)).await;
-    if let Some(launcher) = &context.launcher {
-        launcher.release().await;
-    }
-    if logs
-        && matches!(outcome, Ok(Exit::Interrupted | Exit::Terminated))
-        && !context.is_driven()?
-    {
-        print::note("the nodes keep running but are not supervised; `down` removes them");
-        print::note(format!("next: {}", context.command("up -d")));
-    }
+
+    let outcome = Box::pin(apply(&context, up, how, flags)).await;
+    supervision::release(&context).await;
     outcome
 }
 
-async fn apply(
-    context: &Context,
-    (Supervision { background, logs }, message): (Supervision, Option<&str>),
-    how: &ConfirmFlags,
-    flags: &ApplyFlags,
-) -> Outcome {
+async fn apply(context: &Context, up: &UpFlags, how: &ConfirmFlags, flags: &ApplyFlags) -> Outcome {
+    let (logs, message) = (up.logs, up.message.as_deref());
     let noted =
         message.map(|it| format!(" --message={}", quoted(Path::new(it)))).unwrap_or_default();
-    let words =
-        ["up", if background { " -d" } else { "" }, if logs { " --logs" } else { "" }, &noted];
+    let verb = up.supervision.words("up");
+    let words = format!("{verb}{}{noted}", if logs { " --logs" } else { "" });
     // The logs matter most while nodes start, so they are shown in place of the progress.
     let flags = &ApplyFlags { detach: flags.detach || logs, ..flags.clone() };
     let intent = if how.dry_run { Intent::Plan } else { Intent::Deploy { message } };
@@ -100,30 +81,24 @@ async fn apply(
     if how.dry_run {
         super::old_code::note_for_up(context, false);
     }
-    let applied = entry::run(context, edit.clone(), &words.concat(), how, flags).await?;
-    if !how.dry_run {
-        super::old_code::note_for_up(context, applied == Exit::Done && !flags.detach);
-    }
-    if !(background || logs) || how.dry_run || !matches!(applied, Exit::Done | Exit::Partial) {
+    let applied = entry::run(context, edit.clone(), &words, how, flags).await?;
+    if how.dry_run {
         return Ok(applied);
     }
+
+    super::old_code::note_for_up(context, applied == Exit::Done && !flags.detach);
+    let ended = Box::pin(up.supervision.conclude(context, applied, flags)).await?;
+    if !logs || !matches!(ended, Exit::Done | Exit::Partial) {
+        return Ok(ended);
+    }
+
     let mut stops = StopSignals::listen()?;
-    let rest = async {
-        let Some(launcher) = &context.launcher else {
-            let link = context.attached().await?.ok_or_else(driver_stopped)?;
-            return follow(context, &link, &edit).await;
-        };
-        let (deadline, lasting) =
-            (Deadline::of(flags.timeout), launcher.connect_lasting(context, flags.pace));
-        let (link, pid) =
-            deadline.wait("the driver that will supervise the run", lasting).await??;
-        if background && tui_session::remote_command::current().is_none() {
-            announce(context, pid);
-        }
-        if logs { follow_through_renewals(context, link, &edit).await } else { Ok(applied) }
+    let following = async {
+        let link = context.attached().await?.ok_or_else(driver_stopped)?;
+        follow_through_renewals(context, link, &edit).await
     };
     tokio::select! {
-        outcome = Box::pin(rest) => outcome,
+        outcome = Box::pin(following) => outcome,
         reason = stops.requested() => Ok(exit_of(reason)),
     }
 }

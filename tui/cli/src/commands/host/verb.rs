@@ -109,7 +109,7 @@ async fn refuse_renamed(context: &Context, names: &[String]) -> Result<(), Failu
             Some(Candidate::Same(new)) => {
                 let text = format!("host {old} is not lost: the file lists that server as {new}");
                 let hint = format!(
-                    "call it `{old}` again everywhere in the file, change only its `address`, and run `levelhead up -d`"
+                    "call it `{old}` again everywhere in the file, change only its `address`, and run `levelhead up`"
                 );
                 return Err(Failure::new(Exit::Refused, text).hint(hint));
             }

@@ -59,7 +59,7 @@ fn every_command_applies_the_plan_of_its_dry_run() {
     let named: &[&str] = &["--file", "FILE"];
     let count = |plan: &Value, what: &str| plan[what].as_u64();
 
-    let up = confirmed(&world, &["up"], &["FILE"]);
+    let up = confirmed(&world, &["up", "--once"], &["FILE"]);
     assert_eq!(count(&up, "create"), Some(3));
     let first = world.pids();
     assert_eq!(first.len(), 2);
@@ -85,7 +85,7 @@ fn every_command_applies_the_plan_of_its_dry_run() {
     assert_eq!(count(&rm, "destroy"), Some(1));
     assert_eq!(world.status()["groups"].as_array().unwrap().len(), 1);
 
-    let up = confirmed(&world, &["up"], &["FILE"]);
+    let up = confirmed(&world, &["up", "--once"], &["FILE"]);
     assert_eq!((count(&up, "create"), count(&up, "destroy")), (Some(1), Some(0)));
     let down = confirmed(&world, &["down"], &["FILE"]);
     assert_eq!(count(&down, "destroy"), Some(4));

@@ -85,7 +85,7 @@ fn spellings_of_other_tools_work_or_lead_to_the_right_command() {
         let done = world.command(words).env("XDG_STATE_HOME", home.path()).output().unwrap();
         String::from_utf8(done.stdout).unwrap().contains("levelhead/only")
     };
-    assert!(world.expect(65, &["up", "web"]).next().contains("`levelhead up -d` applies"));
+    assert!(world.expect(65, &["up", "web"]).next().contains("`levelhead up` applies"));
     world.expect(0, &["up", "--yes"]);
     assert!(world.expect(65, &["down", "web"]).next().contains("`levelhead stop web`"));
     world.expect(0, &["scale", "web", "3", "--yes"]);
@@ -136,8 +136,8 @@ fn traceback_keeps_its_lines() {
 fn flags_of_other_tools_get_the_form_that_works_here() {
     let world = World::new(&servers("web", 1));
     for (code, line, advice) in [
-        (64, "build", "`levelhead up -d` always builds"),
-        (64, "up -d --build", "`levelhead up -d` always builds"),
+        (64, "build", "`levelhead up` always builds"),
+        (64, "up -d --build", "`levelhead up` always builds"),
         (64, "up -d --scale web=3", "levelhead scale GROUP=N"),
         (64, "run --rm web ls", "always removed"),
         (64, "run web ./manage.py check", "goes after `--`"),

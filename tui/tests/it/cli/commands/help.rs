@@ -17,14 +17,14 @@ fn no_arguments_suggests_the_next_step() {
     world.write_raw("version = 1\nrun = \n");
     assert!(next(&world).contains("levelhead validate"), "{}", next(&world));
     world.write_raw(&text);
-    assert!(next(&world).contains("levelhead up -d cluster.toml"), "{}", next(&world));
+    assert!(next(&world).contains("levelhead up cluster.toml"), "{}", next(&world));
     assert!(!world.state().join("journal.db").exists(), "the suggestion writes nothing");
     world.drive();
     world.until_state("converged");
     let kept = next(&world);
     assert!(kept.contains("1 of 1") && kept.contains("levelhead console"), "{kept}");
     assert_eq!(world.end_driver(Signal::TERM), 143);
-    assert!(next(&world).contains("levelhead up -d cluster.toml"), "{}", next(&world));
+    assert!(next(&world).contains("levelhead up cluster.toml"), "{}", next(&world));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `up -d`, `up --logs` and the background driver.
+//! `up`, `up --once`, `up --logs` and the background driver.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, getsid};
 
 use crate::support::world::{World, code, ended, group, kill, send, servers, until_true};
 
-const UP: &[&str] = &["up", "-d", "FILE", "--yes"];
+const UP: &[&str] = &["up", "FILE", "--yes"];
 
 fn driver(world: &World) -> Option<i32> {
     world.status()["driver"]["pid"].as_i64().map(|pid| i32::try_from(pid).unwrap())
@@ -21,8 +21,8 @@ fn until_replaced(world: &World) {
 
 #[test]
 fn up_leaves_one_driver_that_down_stops() {
-    let mut world = World::new(&servers("web", 2));
-    let declined = world.expect(71, &["up", "-d", "FILE"]);
+    let mut world = World::new(&servers("web", 2)).supervised();
+    let declined = world.expect(71, &["up", "FILE"]);
     assert!(!world.state().join("journal.db").exists(), "nothing starts without confirmation");
     let confirmed = world.paste(declined.next());
     assert!(confirmed.err.contains("converged: 2 of 2"), "{confirmed:?}");
@@ -34,7 +34,7 @@ fn up_leaves_one_driver_that_down_stops() {
     world.expect(0, &["down", "FILE", "--dry-run"]);
     let stopped = world.expect(0, &["driver", "FILE", "--stop"]);
     assert_eq!((driver(&world), world.pids()), (None, nodes.clone()));
-    assert!(stopped.next().starts_with("levelhead up -d "), "{stopped:?}");
+    assert!(stopped.next().starts_with("levelhead up "), "{stopped:?}");
 
     let rivals = [1, 2, 3].map(|n| world.spawn(&format!("rival-{n}"), UP));
     assert_eq!(rivals.map(|mut rival| code(ended(&mut rival))), [0; 3]);
@@ -95,9 +95,9 @@ fn a_driver_without_a_confirmed_plan_changes_nothing() {
 }
 
 #[test]
-fn up_with_logs_supervises_until_it_is_interrupted() {
+fn interrupting_up_with_logs_ends_only_the_logs() {
     let command = r#"["sh", "-c", "echo hello from $$$$; exec sleep 600"]"#;
-    let world = World::new(&group("web", 1, command));
+    let world = World::new(&group("web", 1, command)).supervised();
     let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs"]);
     let read = |end: &str| fs::read_to_string(world.dir().join(format!("up.{end}"))).unwrap();
     until_true("it reports convergence", || read("err").contains("converged: 1 of 1"));
@@ -105,13 +105,86 @@ fn up_with_logs_supervises_until_it_is_interrupted() {
     until_true("both attempts are shown", || read("out").matches("hello from").count() == 2);
     send(&up, Signal::INT);
     assert_eq!(code(ended(&mut up)), 130);
-    assert_eq!((driver(&world), world.pids().len()), (None, 1));
+    until_replaced(&world);
 
-    let scaled = world.expect(0, &["scale", "web=2", "--file", "FILE", "--yes"]);
-    assert_eq!(world.paste(scaled.next().split("   ").next().unwrap()).code, 0);
-    assert_eq!(world.until_state("converged")["want"], 2, "the hint keeps the live edit");
-    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--reset", "--logs"]);
+    world.expect(0, &["driver", "FILE", "--stop"]);
+    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs", "--once"]);
+    until_true("it reports convergence", || read("err").contains("converged: 1 of 1"));
+    send(&up, Signal::INT);
+    assert_eq!((code(ended(&mut up)), driver(&world)), (130, None));
+
+    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs"]);
     until_true("it reports convergence", || read("err").contains("converged: 1 of 1"));
     world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(code(ended(&mut up)), 0, "{}", read("err"));
+}
+
+#[test]
+fn an_interrupted_up_is_finished_by_its_driver() {
+    let probe = "probes.readiness = { exec = ['test', '-e', 'READY'], interval = '100ms' }\n";
+    let world = World::new("").supervised();
+    let ready = world.dir().join("ready");
+    world.write(&(servers("web", 1) + &probe.replace("READY", ready.to_str().unwrap())));
+    let mut up = world.spawn("up", UP);
+    until_true("the node has started", || world.alive().len() == 1);
+    send(&up, Signal::INT);
+    assert_eq!(code(ended(&mut up)), 130);
+
+    fs::write(ready, "").unwrap();
+    world.until_state("converged");
+}
+
+#[test]
+fn finished_jobs_keep_no_driver_unless_it_is_asked_for() {
+    let world = World::new("[group.once]\nkind = 'job'\nboot.command = 'true'\n").supervised();
+    let up = world.expect(0, UP);
+    assert_eq!(driver(&world), None, "{up:?}");
+    world.expect(0, &[UP, &["-d"]].concat());
+    assert!(driver(&world).is_some());
+}
+
+#[test]
+fn apply_leaves_a_driver_that_gives_way_to_one_in_the_foreground() {
+    let mut world = World::new(&servers("web", 1)).supervised();
+    world.expect(0, &["apply", "FILE", "--yes"]);
+    let (left, nodes) = (driver(&world), world.pids());
+    assert!(left.is_some());
+
+    world.drive();
+    assert_eq!(world.pids(), nodes);
+    world.expect(71, &["driver", "FILE"]);
+}
+
+#[test]
+fn once_leaves_no_driver_and_is_refused_where_one_is_needed() {
+    let once = [UP, &["--once"]].concat();
+    let world = World::new("");
+    for (body, need) in [
+        ("[group.web]\nttl = '1h'\n", "enforce the `ttl` of web"),
+        ("[group.web]\nkind = 'job'\nschedule = '0 3 * * *'\n", "fire the schedule of job web"),
+        (
+            "[provider.cloud]\nkind = 'exec'\nprogram = ['false']\n[group.web]\nprovider = 'cloud'\n",
+            "end the rentals of web",
+        ),
+    ] {
+        world.write(&format!("{body}boot.command = 'sleep 600'\n"));
+        let refused = world.expect(71, &once);
+        assert!(refused.err.contains(need), "{refused:?}");
+        assert!(refused.next().contains("--allow unsupervised"), "{refused:?}");
+        assert!(!world.state().join("journal.db").exists());
+    }
+
+    world.write(&servers("web", 1));
+    world.expect(0, &once);
+    assert_eq!((driver(&world), world.pids().len()), (None, 1));
+}
+
+#[test]
+fn a_change_that_starts_a_ttl_leaves_a_driver() {
+    let body =
+        "[group.web]\ncount = 0\nttl = '1h'\nboot = { command = 'sleep 600', settle = '50ms' }\n";
+    let world = World::new(body);
+    world.expect(0, &[UP, &["--once"]].concat());
+    world.expect(0, &["scale", "web=1", "--file", "FILE", "--yes"]);
+    assert!(driver(&world).is_some());
 }

@@ -18,7 +18,7 @@ fn every_verb_finds_a_fresh_procfile_also_from_a_subfolder() {
     laptop.expect(0, "levelhead status -f Procfile | grep worker-0");
     laptop.expect(0, "cd src; levelhead exec worker -- test -f Procfile; levelhead down --yes");
     laptop.until_nothing_runs();
-    laptop.expect(65, "cd src; mkdir .git; levelhead up --yes");
+    laptop.expect(65, "cd src; mkdir .git; levelhead up --once --yes");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn thousand_folders_are_watched_with_few_open_files() {
 #[test]
 fn a_preview_of_an_edited_procfile_reaches_no_driver() {
     let laptop = with_procfile("worker: sleep 600\n");
-    laptop.expect(0, "levelhead up --yes");
+    laptop.expect(0, "levelhead up --once --yes");
     laptop.write("Procfile", "worker: sleep 600\nother: sleep 600\n");
     laptop.expect(0, "levelhead validate; levelhead up --dry-run; levelhead plan | grep other-0");
 

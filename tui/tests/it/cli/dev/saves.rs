@@ -92,7 +92,7 @@ fn procfile_needs_no_cluster_file_and_gets_none() {
     laptop.write("Procfile.dev", &format!("css: {}", app("second")));
     dev.says("| second");
     dev.interrupt();
-    let in_clone = "levelhead up --yes; mkdir ../clone; cp -r . ../clone/main; cd ../clone/main; \
+    let in_clone = "levelhead up --once --yes; mkdir ../clone; cp -r . ../clone/main; cd ../clone/main; \
                     levelhead init --project; levelhead plan";
     assert!(!laptop.expect(0, in_clone).contains("another run"));
     assert_eq!(laptop.expect(0, "ls -A"), "Procfile\nProcfile.dev\nsaid\n");
@@ -115,7 +115,7 @@ fn deletion_is_not_applied_unasked_and_a_server_is_refused() {
     let laptop = Laptop::new(
         "[volume.files]\nreclaim = 'delete'\n[group.db]\nboot.command = 'sleep 600'\nboot.volumes = ['files']",
     );
-    laptop.expect(0, "levelhead up --yes");
+    laptop.expect(0, "levelhead up --once --yes");
     laptop.write("cluster.toml", "run = 'shop'\n[group.db]\nboot.command = 'sleep 600'");
     assert!(laptop.expect(71, "levelhead dev").contains("next: levelhead dev --yes"));
     assert!(laptop.expect(0, "levelhead volume list").contains("files"));
@@ -129,7 +129,7 @@ fn edit_from_before_the_start_is_loaded() {
     let laptop = Laptop::new(WEB);
     laptop.write(".gitignore", "said");
     laptop.write("app.sh", &app("first"));
-    laptop.expect(0, "levelhead up --yes");
+    laptop.expect(0, "levelhead up --once --yes");
     laptop.write("app.sh", &app("second"));
     let dev = laptop.dev("");
     dev.says("| second");

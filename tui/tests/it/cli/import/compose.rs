@@ -59,7 +59,7 @@ boot.logging = { driver = "local" }
     assert_has(told[0], &["compose.yaml:7: services.web.cpuset (and 1 more): not imported"]);
     assert_has(told[2], &["1 harmless note (expose)"]);
     assert_has(told[4], &["compose --profile jobs down"]);
-    assert_eq!((told.len(), told[5]), (7, "  levelhead up -d"), "{}", done.err);
+    assert_eq!((told.len(), told[5]), (7, "  levelhead up"), "{}", done.err);
     assert_has(told[6], &["levelhead systemd install"]);
     assert_has(&import(&world, &["compose.yaml"]).err, &["compose.override.yaml: not imported"]);
     let elsewhere = world.expect(0, &["import", "cache/compose.yaml"]).err;

@@ -31,7 +31,7 @@ fn nodes_get_values_and_credentials_that_are_never_stored_or_shown() {
         );
         until_true("the node has its values", || site.expect(0, "cat seen || true").out == want);
     };
-    let up = site.expect(0, "levelhead up --yes");
+    let up = site.expect(0, "levelhead up --once --yes");
     assert!(up.err.contains("warning: cluster.toml:6:"), "{up:?}");
     seen(&site, "hunter-2");
 

@@ -27,10 +27,10 @@ fn two_first_ups_make_one_run_and_another_directory_makes_another() {
     let site = Site::new();
     site.write("cluster.toml", IDLE);
     site.write("copy/cluster.toml", IDLE);
-    site.expect(0, "levelhead up -y & levelhead up -y & wait");
+    site.expect(0, "levelhead up --once -y & levelhead up --once -y & wait");
     let first = site.pids("levelhead status");
     assert_eq!((site.runs().len(), first["web-0"].len()), (1, 1));
-    let copy = site.expect(0, "cd copy; levelhead up -y");
+    let copy = site.expect(0, "cd copy; levelhead up --once -y");
     assert!(!copy.err.contains("another run"), "{copy:?}");
     site.expect(0, "cd copy; levelhead down -y");
     assert_eq!((site.runs().len(), site.pids("levelhead status")), (2, first));
@@ -41,7 +41,7 @@ fn switched_link_keeps_the_run() {
     let site = Site::new();
     site.write("1/cluster.toml", IDLE);
     site.write("2/cluster.toml", IDLE);
-    site.expect(0, "ln -s 1 current; cd current; levelhead up -y");
+    site.expect(0, "ln -s 1 current; cd current; levelhead up --once -y");
     site.expect(0, "ln -sfn 2 current");
     assert_eq!(site.json("levelhead status current/cluster.toml")["ready"], 1);
 }
@@ -50,7 +50,7 @@ fn switched_link_keeps_the_run() {
 fn moved_or_renamed_run_is_reported_with_a_command_that_reaches_it() {
     let site = Site::new();
     site.write("old/cluster.toml", IDLE);
-    site.expect(0, "cd old; levelhead up -y");
+    site.expect(0, "cd old; levelhead up --once -y");
     let uuid = site.json("cd old; levelhead status")["uuid"].clone();
     let warning = site.expect(0, "mv old/cluster.toml .; levelhead status").err;
     assert!(warning.contains("old/cluster.toml, which no longer exists"), "{warning}");
@@ -72,7 +72,7 @@ fn data_of_a_run_that_was_moved_while_down_is_reported() {
     ] {
         let site = Site::new();
         site.write("old/cluster.toml", &format!("{IDLE}{data}"));
-        site.expect(0, "cd old; levelhead up -y && levelhead down -y");
+        site.expect(0, "cd old; levelhead up --once -y && levelhead down -y");
         let uuid = site.json("cd old; levelhead status")["uuid"].clone();
         let warning = site.expect(71, "mv old/cluster.toml .; levelhead plan").err;
         assert!(warning.contains("another run named `shop` still has data"), "{warning}");

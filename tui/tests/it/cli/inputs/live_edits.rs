@@ -22,23 +22,23 @@ fn edit_of_the_file_resets_only_the_values_that_it_changes() {
         json!([group.unwrap()["want"], group.unwrap()["off"].as_u64().unwrap_or(0)])
     };
     site.write("cluster.toml", &file(1, 0));
-    site.expect(0, "levelhead up -y && levelhead scale web=3 -y && levelhead stop web-0 -y");
+    site.expect(0, "levelhead up --once -y && levelhead scale web=3 -y && levelhead stop web-0 -y");
     site.drive("");
     site.write("cluster.toml", &file(1, 1));
     until_true("the edit is applied", || site.status()["ready"] == 3);
-    let up = site.expect(0, "levelhead up -y");
+    let up = site.expect(0, "levelhead up --once -y");
     assert!(up.err.contains("web scaled to 3, 1 of web stopped"), "{up:?}");
     assert_eq!(web(&site), json!([3, 1]));
     site.kill_driver();
     site.write("cluster.toml", &file(2, 0));
-    site.expect(0, "levelhead up -y");
+    site.expect(0, "levelhead up --once -y");
     assert_eq!(web(&site), json!([2, 1]));
     site.write("cluster.toml", &format!("on_edit = \"reset\"\n{}", file(2, 0)));
     assert_eq!(site.json("levelhead plan")["start"], 1);
     site.write("cluster.toml", &file(2, 0));
-    site.expect(0, "levelhead up -y --reset");
+    site.expect(0, "levelhead up --once -y --reset");
     assert_eq!(web(&site), json!([2, 0]));
-    site.expect(0, "levelhead down -y && levelhead up -y");
+    site.expect(0, "levelhead down -y && levelhead up --once -y");
     assert_eq!(web(&site), json!([2, 0]));
 }
 
@@ -69,7 +69,7 @@ fn rolling_restart_deploys_new_code_and_keeps_the_old_nodes_if_it_is_broken() {
     let file = format!("{SERVERS}boot.ports = [\"http\"]\n");
     site.write("cluster.toml", &file);
     site.write("app.sh", &code("one"));
-    site.expect(0, "levelhead up -y");
+    site.expect(0, "levelhead up --once -y");
     site.write("app.sh", &code("two"));
     let plan = site.expect(0, "levelhead restart --rolling web --dry-run");
     assert!(
@@ -87,13 +87,14 @@ fn rolling_restart_deploys_new_code_and_keeps_the_old_nodes_if_it_is_broken() {
     site.write("app.sh", "exit 1\n");
     let failed = site.expect(72, "levelhead restart --rolling web -y");
     assert!(failed.err.contains("rollback started"), "{failed:?}");
-    site.expect(0, "levelhead up -y");
+    site.expect(0, "levelhead up --once -y");
     assert_eq!(site.pids("levelhead status"), serving);
     assert_eq!(site.status()["file"]["revised"], json!([]));
     assert_eq!(responses(&site), ["two", "two"]);
 
     site.write("cluster.toml", &format!("{file}policy.update.max_surge = 0\n"));
-    let plan = site.expect(0, "levelhead up -y && levelhead restart --rolling web --dry-run");
+    let plan =
+        site.expect(0, "levelhead up --once -y && levelhead restart --rolling web --dry-run");
     assert!(
         plan.out.contains("without a surge") && plan.out.contains("at least 1 of 2"),
         "{plan:?}"
@@ -104,7 +105,7 @@ fn rolling_restart_deploys_new_code_and_keeps_the_old_nodes_if_it_is_broken() {
     for action in ["replace", "restart"] {
         let rail = format!("[[guardrail]]\ndeny = [\"{action}\"]\nreason = \"frozen\"\n");
         site.write("cluster.toml", &format!("{file}{rail}"));
-        site.expect(0, "levelhead up -y");
+        site.expect(0, "levelhead up --once -y");
         assert!(site.expect(71, "levelhead restart --rolling web -y").err.contains("frozen"));
     }
 }

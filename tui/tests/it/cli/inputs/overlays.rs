@@ -34,9 +34,10 @@ fn overlay_that_sets_run_is_a_separate_run() {
     let uuid = uuid::Uuid::new_v4().to_string();
     site.write("cluster.toml", &format!("uuid = \"{uuid}\"\n{IDLE}"));
     site.write("prod.toml", "run = \"prod\"\n");
-    site.expect(0, "levelhead up -y");
-    let up = site.expect(0, "levelhead up -y --overlay prod.toml");
-    assert!(up.next().contains("--overlay prod.toml"), "{up:?}");
+    site.expect(0, "levelhead up --once -y");
+    let asked = site.expect(71, "levelhead up --overlay prod.toml");
+    assert!(asked.next().contains("--overlay prod.toml"), "{asked:?}");
+    site.expect(0, "levelhead up --once -y --overlay prod.toml");
     let prod = site.json("levelhead status --overlay prod.toml");
     assert!(prod["run"] == "prod" && prod["uuid"] != *uuid && prod["ready"] == 1, "{prod}");
     site.expect(0, "levelhead down -y");
@@ -49,7 +50,7 @@ fn driver_reloads_with_the_inputs_of_the_last_up_and_watches_them() {
     let file = format!("{IDLE}count = \"${{N}}\"\nboot.env.MODE = \"${{MODE:-dev}}\"\n");
     site.write("cluster.toml", &file);
     site.write("prod.env", "N=1\n");
-    site.expect(0, "MODE=prod levelhead up -y --env-file prod.env");
+    site.expect(0, "MODE=prod levelhead up --once -y --env-file prod.env");
     let first = site.pids("levelhead status")["web-0"].clone();
     site.drive("MODE=other N=9");
     until_true("the driver warns", || site.expect(0, "cat driver.log").out.contains("(MODE, N)"));
@@ -58,10 +59,10 @@ fn driver_reloads_with_the_inputs_of_the_last_up_and_watches_them() {
     until_ready(2);
 
     site.write("more.toml", "[group.web]\ncount = 3\n");
-    site.expect(0, "MODE=prod levelhead up -y --overlay more.toml");
+    site.expect(0, "MODE=prod levelhead up --once -y --overlay more.toml");
     site.write("more.toml", "[group.web]\ncount = 4\n");
     until_ready(4);
-    let remote = "MODE=prod N=1 levelhead up -y --attach levelhead/*/control.sock";
+    let remote = "MODE=prod N=1 levelhead up --once -y --attach levelhead/*/control.sock";
     let refused = site.expect(65, remote).err;
     assert!(refused.contains("last applied with --overlay"), "{refused}");
     site.expect(0, &format!("{remote} --overlay more.toml --env-file prod.env"));

@@ -7,11 +7,12 @@ use std::{
 };
 
 use checkpoint::sqlite::reader::Reader;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::support::{
-    processes::{PidsBySlot, kill_all, workload_pids},
+    processes::{PidsBySlot, kill_all, mentioning, workload_pids},
     world::{Done, code, until_true},
 };
 
@@ -99,6 +100,11 @@ impl Drop for Site {
     fn drop(&mut self) {
         self.kill_driver();
         for dir in self.runs() {
+            if dir.join("background.fifo").exists() {
+                mentioning(&dir).into_iter().filter_map(Pid::from_raw).for_each(|pid| {
+                    kill_process(pid, Signal::KILL).unwrap_or_default();
+                });
+            }
             let row = Reader::open(&dir).and_then(|reader| reader.shape());
             if let Ok(Some(row)) = row {
                 kill_all(&row.shape.uuid.to_string());

@@ -196,9 +196,9 @@ class AppleContainer(Mac):
         command = r"""boot.command = ["sh", "-c", 'printf "one \377 two\n"; exec sleep 600']"""
         for shape, why in (('image = "a", memory = "199MiB"', "200 MiB"), ('image = "A"', "invalidArgument")):
             self.file.write_text(f"{head}shape = {{ {shape} }}\n{command}\n")
-            self.assertIn(why, self.sh("levelhead up --yes", 72).stderr)
+            self.assertIn(why, self.sh("levelhead up --once --allow unsupervised --yes", 72).stderr)
         self.edit('image = "A"', 'image = "a"')
-        self.sh("levelhead up --yes")
+        self.sh("levelhead up --once --allow unsupervised --yes")
         self.until(lambda: "one \ufffd two" in self.sh("levelhead logs web-0").stdout)
         self.sh("levelhead down --yes")
         self.assert_nothing_is_left()

@@ -30,7 +30,7 @@ fn manual_job_runs_only_on_request_and_reports_its_result() {
     let world = World::new("");
     declare(&world, "schedule = 'manual'", "echo one >> ran; echo first");
     let first = world.expect(0, &["up", "--yes"]);
-    for part in [" 0 unchanged", "0 of 0 nodes ready; scheduled: tick", "not supervised"] {
+    for part in [" 0 unchanged", "0 of 0 nodes ready; scheduled: tick"] {
         assert!(first.err.contains(part), "{part}: {first:?}");
     }
     assert_eq!((lines(&world).len(), world.leases().len()), (0, 0));

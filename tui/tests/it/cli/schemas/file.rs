@@ -79,7 +79,7 @@ fn output_of_init_and_import_is_accepted() {
     let (world, mut texts) = (empty(), Vec::new());
     let mut init = |words: &[&str]| {
         let done = world.expect(0, words);
-        let next = if words.contains(&"--project") { "levelhead dev" } else { "levelhead up -d" };
+        let next = if words.contains(&"--project") { "levelhead dev" } else { "levelhead up" };
         assert!(done.next().starts_with(next), "{done:?}");
         texts.push(read(&world, "cluster.toml"));
         fs::remove_file(world.file()).unwrap();

@@ -56,7 +56,7 @@ fn node_starts_with_the_limits_of_its_driver() {
         r#"["sh", "-c", "echo $(ulimit -Sn) $(umask); exec sleep 120"]"#,
     ));
     for (line, slots, want) in [
-        ("ulimit -Sn 500; umask 027; levelhead up --yes", 0..4, "500 0027\n"),
+        ("ulimit -Sn 500; umask 027; levelhead up --once --yes", 0..4, "500 0027\n"),
         ("ulimit -Sn 600; umask 002; levelhead scale web=5 --yes", 4..5, "600 0002\n"),
     ] {
         assert!(shell(&world, line).output().unwrap().status.success(), "{line}");

@@ -20,11 +20,21 @@ step() {
     echo "$kind $code $name" >"$last.step"
 }
 
+# Runs `levelhead`. The scenarios start their drivers themselves, so `up` and `apply` leave one only with -d, as they
+# did in the recorded releases.
+without_driver() {
+    local once=()
+    if [[ "$* " =~ ^(--json\ )?(up|apply)\  && " $* " != *" -d "* && $(levelhead help up) == *--once* ]]; then
+        once=(--once --allow unsupervised)
+    fi
+    levelhead "$@" "${once[@]}"
+}
+
 # Pins the JSON and the exit code of a command.
-pin() { step "$*" levelhead --json "$@"; }
+pin() { step "$*" without_driver --json "$@"; }
 
 # Pins only the exit code of a command.
-exits() { step "$*" quietly levelhead "$@"; }
+exits() { step "$*" quietly without_driver "$@"; }
 quietly() { "$@" >/dev/null 2>&1; }
 
 # says NAME COMMAND...: pins a line of text, including its numbers.
@@ -43,7 +53,7 @@ change() {
 }
 
 # Runs a command that only prepares later steps.
-given() { levelhead "$@" >/mnt/tmp/given 2>&1 || { cat /mnt/tmp/given >&2 && false; }; }
+given() { without_driver "$@" >/mnt/tmp/given 2>&1 || { cat /mnt/tmp/given >&2 && false; }; }
 
 # Runs a function of this file, or `levelhead`, with the binary of --driver.
 old() { PATH=/mnt/driver:$PATH "$@"; }

@@ -44,10 +44,7 @@ fn up_recovers_from_the_copy_on_a_host_and_retires_the_old_server_when_it_return
     let bob = ada.copy_for("bob");
     bob.declare(&rig, Some(2), &web);
     let plan = bob.expect(0, "levelhead plan");
-    assert_has(
-        &(plan.err + &plan.out),
-        &["from the copy of its journal on", "next: levelhead up -d"],
-    );
+    assert_has(&(plan.err + &plan.out), &["from the copy of its journal on", "next: levelhead up"]);
     bob.expect(71, "levelhead up");
     bob.expect(72, "levelhead up --yes");
     assert_eq!((bob.driver_host(&rig), &bob.nodes()["web-1"]), (Some(2), &kept));

@@ -33,7 +33,7 @@ fn a_standby_with_etcd_takes_over_with_the_code_and_the_secrets() {
     ada.hide_paths(&rig, &mut guide);
     rig.hosts().for_each(|host| guide.alias(&format!("h{host} pid"), &format!("web{host} pid")));
     ada.follow(&mut guide, "levelhead journal move --to etcd");
-    ada.follow(&mut guide, "levelhead up -d --yes");
+    ada.follow(&mut guide, "levelhead up --yes");
     until_true("both can take over", || ready_standbys() == 2);
     ada.follow(&mut guide, "levelhead status");
     guide.finish();

@@ -18,7 +18,7 @@ fn ssh_guide_works() {
     let counts = || [1, 2].map(|host| running_on(&rig, &world, host).len());
     follow(&world, GUIDE, |line, text| match line {
         "levelhead host list" => assert_eq!(text.matches("Ready").count(), 2, "{text}"),
-        "levelhead up -d --yes" => assert_eq!(counts(), [1, 1], "{text}"),
+        "levelhead up --yes" => assert_eq!(counts(), [1, 1], "{text}"),
         "levelhead plan --without web1" => assert!(text.contains("moves to web2 after"), "{text}"),
         "levelhead logs web" => assert!(text.contains("GET /"), "{text}"),
         "levelhead exec web-0 -- hostname" => assert_eq!(text, "h1\n"),
