@@ -12,6 +12,7 @@
 extern crate alloc;
 
 mod atomic;
+mod callers;
 mod empty_data;
 mod findings;
 mod migrated;
@@ -32,6 +33,7 @@ mod written;
 
 pub use self::{
     atomic::{failed_release, going_back_together, jobs_released_with},
+    callers::{stale_callers, with_restarts},
     empty_data::{EmptyData, empty_data},
     findings::{gets_new_nodes, harmful_findings},
     migrated::{

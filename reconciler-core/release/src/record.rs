@@ -154,7 +154,7 @@ pub fn after_deploy(
             observed.group(name).is_some_and(|seen| seen.ready() > seen.completed())
         };
         (release.callers, release.unready_callers) =
-            new.stale_callers(old).into_keys().partition(is_ready);
+            super::stale_callers([old, new]).into_keys().partition(is_ready);
         release
             .unready_callers
             .retain(|name| new.services().any(|(_, service)| service.group == *name));

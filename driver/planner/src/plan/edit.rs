@@ -14,6 +14,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId, ResourceName, RevisionDigest},
     job,
     redact::excerpt,
+    release,
     tree::CollectTree as _,
 };
 
@@ -144,11 +145,11 @@ impl StateRef<'_> {
         let clusters = self.providers.fit().clusters();
         let pods =
             gateways::callers_left_behind(self.shape, &target, &|name| clusters.contains(name));
-        let containers = target.stale_callers(self.shape);
+        let containers = release::stale_callers([self.shape, &target]);
         if containers.is_empty() && pods.is_empty() {
             return target;
         }
-        target.with_restarts(containers.keys().chain(pods.keys()).filter(runs))
+        release::with_restarts(&target, containers.keys().chain(pods.keys()).filter(runs))
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.

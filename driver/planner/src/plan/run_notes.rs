@@ -163,7 +163,7 @@ pub(super) fn add_longer_grace(
 
 /// Explains the restart of each group that calls an updated one.
 pub(super) fn add_callers(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
-    for (caller, callee) in target.stale_callers(base) {
+    for (caller, callee) in reconciler_core::release::stale_callers([base, target]) {
         let round = |shape: &ClusterShape| Some(shape.group(&caller)?.power.least_round());
         if round(base) != round(target) {
             let note = format!(

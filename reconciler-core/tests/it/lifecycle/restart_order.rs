@@ -79,7 +79,7 @@ fn only_containers_on_a_shared_network_are_stale_callers() {
                 )
             })
         });
-        let found = target.stale_callers(&live).into_iter();
+        let found = reconciler_core::release::stale_callers([&live, &target]).into_iter();
         found.map(|(caller, callee)| format!("{caller}>{callee}")).collect::<Vec<_>>().join(" ")
     };
     let all = ["db", "api", "web"];

@@ -1,6 +1,5 @@
 //! The settings that only containers have.
 
-mod callers;
 mod commands;
 pub(crate) mod health;
 pub(crate) mod mount;
