@@ -28,6 +28,13 @@ pub(crate) fn check(
     {
         return Err(empty_data_refusal(&empty));
     }
+    if !edit.allows(Hazard::EmptySecret)
+        && let Some((group, name)) = release::emptied_secret(shapes)
+    {
+        let message = format!("the secret {name} of `{group}` would become empty");
+        let next_step = "give it a value in your env file or shell, and run `levelhead up`";
+        return Err(Refusal::hazard(Hazard::EmptySecret, message, Vec::new(), next_step));
+    }
     Ok(())
 }
 

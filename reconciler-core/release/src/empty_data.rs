@@ -1,12 +1,15 @@
-//! Finds a service that a change would give an empty place instead of its data, as a renamed volume does.
+//! Finds the data and the secrets that a change would replace with nothing, as a renamed volume does.
 
-use alloc::string::String;
+use alloc::{format, string::String};
 
 use crate::{
     desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec, VolumeMount},
     id::{GroupId, ResourceId, ResourceName},
     observed::ClusterState,
 };
+
+/// Starts the name of a secret that the file has inside a longer text.
+const EMBEDDED: &str = "LEVELHEAD_SECRET_";
 
 /// The data that a service would no longer get. It stays on disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,4 +121,36 @@ fn lost_slot_data(
 
 fn declares_slot_data(spec: &NodeSpec) -> bool {
     spec.boot.uses_data() || spec.container().has_data_mount()
+}
+
+/// The first secret that has a value in `live` and none in `target`, with its group.
+///
+/// An empty value is no credential, so the variable turns from a secret into plain text.
+pub fn emptied_secret([live, target]: [&ClusterShape; 2]) -> Option<(&GroupId, &str)> {
+    for new in target.groups().filter(|new| new.count > 0) {
+        let Some(old) = live.group(&new.group) else { continue };
+        let mut lost = old.spec.boot.secret_env.keys();
+        let found = lost.find(|name| {
+            !new.spec.boot.secret_env.contains_key(*name)
+                && is_emptied(name, [&old.spec, &new.spec])
+        });
+        if let Some(name) = found {
+            return Some((&new.group, name.strip_prefix(EMBEDDED).unwrap_or(name)));
+        }
+    }
+    None
+}
+
+/// True if `new` has the variable `name` without a value, or a text with a gap where `old` has it.
+fn is_emptied(name: &str, [old, new]: [&NodeSpec; 2]) -> bool {
+    if let Some(value) = new.boot.env.get(name) {
+        return value.trim().is_empty();
+    }
+
+    let placeholder = format!("{{secret:{name}}}");
+    let mut users = old.boot.texts().filter(|text| text.contains(&placeholder));
+    users.any(|text| {
+        let with_gap = text.replace(&placeholder, "");
+        new.boot.texts().any(|other| *other == with_gap)
+    })
 }

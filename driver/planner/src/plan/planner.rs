@@ -423,7 +423,6 @@ impl PlanJob {
             secrets.add_notes(&mut view, &self.target);
         }
         release_notes::add_retries(&mut view, &self.retries);
-        release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
         release_notes::add_changed_links(&mut view, [&self.base, &self.target], goes_back);
         written::add_notes(&mut view, &self.warnings, &self.cluster, &self.target);
         view.empty &=

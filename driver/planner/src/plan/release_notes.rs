@@ -1,4 +1,4 @@
-//! The notes of a plan about retries, secrets that become empty, and links to volumes.
+//! The notes of a plan about retries and links to volumes.
 
 use std::collections::BTreeMap;
 
@@ -24,28 +24,6 @@ pub(super) fn add_retries(plan: &mut Plan, retries: &[Fact]) {
     for (group, count) in slots {
         let nodes = if count == 1 { "node that is" } else { "nodes that are" };
         add_note(plan, group, format!("This retries {count} {nodes} on hold after a failure."));
-    }
-}
-
-/// An empty value is no credential, so the variable turns from a secret into a plain one.
-pub(super) fn add_emptied_secrets(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
-    for group in target.groups() {
-        let Some(before) = base.group(&group.group) else { continue };
-        let boot = &group.spec.boot;
-        let lost =
-            before.spec.boot.secret_env.keys().filter(|name| !boot.secret_env.contains_key(*name));
-        for name in lost {
-            let note = match (boot.env.get(name), name.strip_prefix("LEVELHEAD_SECRET_")) {
-                (Some(value), _) if value.trim().is_empty() => {
-                    format!("Warning: {name} becomes empty.")
-                }
-                (None, Some(name)) => {
-                    format!("Warning: {name} becomes empty, or is no longer used.")
-                }
-                _ => continue,
-            };
-            add_note(plan, &group.group, note);
-        }
     }
 }
 

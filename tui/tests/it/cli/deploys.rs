@@ -155,7 +155,12 @@ fn a_release_that_ends_in_its_setup_is_on_record_and_keeps_its_secret_to_itself(
     project.declare("web", "", "");
 
     project.put(".env", "API_TOKEN=");
-    assert!(world.expect(0, &["plan"]).out.contains("API_TOKEN becomes empty"));
+    let refused = world.expect(71, &["up", "--yes"]);
+    assert!(
+        refused.err.contains("API_TOKEN") && refused.next().contains("empty-secret"),
+        "{refused:?}"
+    );
+    project.put(".env", "API_TOKEN=first-value");
     project.put("wait-setup-3", "");
     project.remove("pid-setup");
     let mut up = project.spawn_up(3);
