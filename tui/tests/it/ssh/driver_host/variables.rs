@@ -144,15 +144,14 @@ fn with_token_file() -> String {
 }
 
 #[test]
-fn old_nodes_keep_their_secret_if_the_restart_after_an_edit_fails() {
+fn old_nodes_keep_their_secret_if_the_deploy_of_a_new_one_fails() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = Checkout::new(&rig, "ada");
     ada.declare(&rig, Some(1), &with_token_file());
-    for token in ["first-7f3a", "bad-5c1d"] {
+    for (token, exit) in [("first-7f3a", 0), ("bad-5c1d", 72)] {
         ada.write("token", token);
-        ada.expect(0, "levelhead up -d --yes");
+        ada.expect(exit, "levelhead up -d --yes");
     }
-    ada.expect(72, "levelhead restart --rolling web --yes");
     kill(ada.driver_pid().unwrap());
     until_true("the driver is gone", || ada.driver_pid().is_none());
     ada.expect(0, "levelhead driver -d");
@@ -160,7 +159,7 @@ fn old_nodes_keep_their_secret_if_the_restart_after_an_edit_fails() {
 }
 
 #[test]
-fn a_node_that_crashes_gets_the_newest_secret_that_a_release_has_tried() {
+fn up_gives_a_changed_secret_to_the_nodes_on_a_server() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = Checkout::new(&rig, "ada");
     let web = with_token_file();
@@ -169,10 +168,11 @@ fn a_node_that_crashes_gets_the_newest_secret_that_a_release_has_tried() {
         ada.write("token", token);
         ada.expect(0, "levelhead up -d --yes");
     }
-    assert_restarts_with(&ada, "first-7f3a");
-    assert_has(&ada.expect(0, "levelhead status").err, &["web keeps the old value of file:token"]);
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
 
-    ada.expect(0, "levelhead restart --rolling worker --yes");
+    let nodes = ada.nodes();
+    ada.expect(0, "levelhead up -d --yes");
+    assert_eq!(ada.nodes(), nodes);
     assert_restarts_with(&ada, "second-9b2e");
 }
 
