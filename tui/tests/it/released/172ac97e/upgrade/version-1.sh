@@ -48,7 +48,8 @@ helpers=$(old_processes)
 [ -n "$helpers" ]
 before=$(old nodes && workloads)
 
-given plan --detailed-exitcode
+# The first plan names the probe that a served group now has.
+grep -q 'policy.probes.readiness.tcp' <<<"$(levelhead plan)"
 given driver -d
 until_status '.state == "converged" and .ready == 3'
 equal "the nodes after the upgrade" "$before" "$(nodes && workloads)"
