@@ -77,6 +77,11 @@ fn empty_data_refusal(empty: &EmptyData) -> Refusal {
             ),
             format!("to keep that data, write [group.{old}] in place of [group.{group}]"),
         ),
+        EmptyData::OtherMachines { group } => (
+            format!("the data of `{group}` would be destroyed with its rented machines"),
+            "save it first with `levelhead cp`, or keep it outside {data}, as in a database elsewhere"
+                .to_owned(),
+        ),
     };
     Refusal::hazard(Hazard::EmptyData, message, vec![advice], EDIT_THE_FILE)
 }

@@ -11,7 +11,7 @@ use crate::{
 /// Starts the name of a secret that the file has inside a longer text.
 const EMBEDDED: &str = "LEVELHEAD_SECRET_";
 
-/// The data that a service would no longer get. It stays on disk.
+/// The data that a service would no longer get.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EmptyData {
     /// `group` gets the new volume `new` instead of `old`.
@@ -22,6 +22,8 @@ pub enum EmptyData {
     NoSlotData { group: GroupId },
     /// `group` takes the place of `old`, to whose slots the data belongs.
     OtherSlots { group: GroupId, old: GroupId },
+    /// The nodes of `group` are replaced, and their slot data is destroyed with their rented machines.
+    OtherMachines { group: GroupId },
 }
 
 /// The first service that would start empty after the change from `live` to `target`.
@@ -32,7 +34,8 @@ pub fn empty_data(
     let mut services = live.groups().filter(|old| old.policy.kind == GroupKind::Service);
     services.find_map(|old| {
         let new = successor(old, [live, target]).filter(|new| new.count > 0)?;
-        lost_volume(observed, target, [old, new]).or_else(|| lost_slot_data(observed, [old, new]))
+        lost_volume(observed, target, [old, new])
+            .or_else(|| lost_slot_data(observed, live, [old, new]))
     })
 }
 
@@ -105,12 +108,18 @@ fn lost_volume(
 
 fn lost_slot_data(
     observed: &ClusterState,
+    live: &ClusterShape,
     [old, new]: [&RunNodeGroupSpec; 2],
 ) -> Option<EmptyData> {
     let group = new.group.clone();
     if old.group == new.group {
-        let is_dropped = old.spec.boot.uses_data() && !declares_slot_data(&new.spec);
-        return is_dropped.then_some(EmptyData::NoSlotData { group });
+        if !old.spec.boot.uses_data() || old.revision == new.revision {
+            return None;
+        }
+        if live.run_settings().rented.contains(&old.spec.provider) {
+            return (old.count > 0).then_some(EmptyData::OtherMachines { group });
+        }
+        return (!declares_slot_data(&new.spec)).then_some(EmptyData::NoSlotData { group });
     }
 
     let mut nodes = observed.group(&old.group).into_iter().flat_map(|seen| seen.records());

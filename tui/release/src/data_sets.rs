@@ -2,8 +2,12 @@
 
 use std::{fs, path::Path};
 
+use driver_protocol::Refusal;
 use executor_source::scan::Listing;
-use reconciler_core::desired::{ClusterShape, RunNodeGroupSpec};
+use reconciler_core::{
+    desired::{ClusterShape, RunNodeGroupSpec},
+    hazard::Hazard,
+};
 use tui_session::{
     context::Context,
     output::{
@@ -27,7 +31,7 @@ fn size_of(path: &Path) -> u64 {
     files.filter_map(|file| file.metadata().ok()).map(|facts| facts.len()).sum()
 }
 
-/// Names the results that `up --resume` may need, and that a person has moved or deleted. Returns false if
+/// Checks the results that `up --resume` may need, and that a person has moved or deleted. Returns false if
 /// the flag must be dropped, because it would only replace a job's run by one that starts from nothing.
 pub(crate) fn may_resume(context: &Context, file: &ClusterShape) -> Result<bool, Failure> {
     let live = context.config.applied().filter(|live| !live.origin().down);
@@ -51,10 +55,12 @@ pub(crate) fn may_resume(context: &Context, file: &ClusterShape) -> Result<bool,
             let moved = format!("{}/{name} was moved or deleted", outputs.to);
             if goes_back {
                 endangered = Some(moved);
-            } else {
-                print::note(format!(
-                    "warning: {moved}, so that run would start from nothing; to resume it, move it back first"
-                ));
+            } else if !context.config.allows(Hazard::EmptyData) {
+                let message = format!("{moved}, so that run would start from nothing");
+                let next_step = "move it back, and try again";
+                return Err(
+                    Refusal::hazard(Hazard::EmptyData, message, Vec::new(), next_step).into()
+                );
             }
         }
     }

@@ -50,12 +50,18 @@ impl Folder {
                 "warning: source `{name}` lacks any tracked file that .gitignore matches; {error}"
             )),
         }
-        if let Some(paths) = list(self.listing.outside_links()) {
+        if let Some(paths) =
+            list(self.listing.outside_links().filter(|link| self.is_absolute(link)))
+        {
             lines.push(format!(
-                "warning: source `{name}` has links that leave it: {paths}; their targets are not sent"
+                "source `{name}` has links to paths that each machine must have: {paths}"
             ));
         }
         lines
+    }
+
+    fn is_absolute(&self, link: &Path) -> bool {
+        fs::read_link(self.path.join(link)).is_ok_and(|target| target.is_absolute())
     }
 
     /// Outside a repository, that is every file.
@@ -88,6 +94,12 @@ impl Folder {
             found.push(Unfit::UnfetchedSubmodules(missing));
         }
         found.extend(lfs_pointers(&self.path, self.listing.paths()));
+
+        let leaving = self.listing.outside_links().filter(|link| !self.is_absolute(link));
+        let broken: Vec<_> = leaving.map(Path::to_owned).collect();
+        if !broken.is_empty() {
+            found.push(Unfit::BrokenLinks(broken));
+        }
         found
     }
 
@@ -206,12 +218,14 @@ mod tests {
     }
 
     #[test]
-    fn a_submodule_or_a_large_file_that_is_not_fetched_is_unfit() {
+    fn a_submodule_a_large_file_or_a_link_without_content_is_unfit() {
         let script = "mkdir theme; (cd theme; git init -q; touch c; commit); commit; rm -rf theme/.git theme/c
-             echo '*.bin filter=lfs' > .gitattributes; echo 'version https://git-lfs.example/spec' > a.bin";
+             echo '*.bin filter=lfs' > .gitattributes; echo 'version https://git-lfs.example/spec' > a.bin
+             ln -s ../shared lib; ln -s /srv absolute";
         let expected = [
             Unfit::UnfetchedSubmodules(vec!["theme".into()]),
             Unfit::LfsPointers(vec!["a.bin".into()]),
+            Unfit::BrokenLinks(vec!["lib".into()]),
         ];
         assert_eq!(examine(script, |folder| folder.unfit("app")), expected);
     }
@@ -240,7 +254,7 @@ mod tests {
         let expected = [
             "source `app` has uncommitted changes: gone, src/a b",
             "source `app` has untracked files: new/, src/c",
-            "warning: source `app` has links that leave it: absolute, src/up",
+            "source `app` has links to paths that each machine must have: absolute",
         ];
         assert_eq!(facts, expected);
     }

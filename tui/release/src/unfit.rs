@@ -21,13 +21,17 @@ pub(crate) enum Unfit {
     },
     UnfetchedSubmodules(Vec<PathBuf>),
     LfsPointers(Vec<PathBuf>),
+    /// Relative links that leave the folder, and so lead nowhere in a release.
+    BrokenLinks(Vec<PathBuf>),
 }
 
 impl Unfit {
     const fn hazard(&self) -> Hazard {
         match self {
             Self::Private { .. } => Hazard::PrivateFile,
-            Self::UnfetchedSubmodules(_) | Self::LfsPointers(_) => Hazard::IncompleteSource,
+            Self::UnfetchedSubmodules(_) | Self::LfsPointers(_) | Self::BrokenLinks(_) => {
+                Hazard::IncompleteSource
+            }
         }
     }
 
@@ -46,6 +50,11 @@ impl Unfit {
             }
             Self::LfsPointers(files) => {
                 ("Git LFS pointers in place of files", files, Vec::new(), "run `git lfs pull`")
+            }
+            Self::BrokenLinks(links) => {
+                let next_step =
+                    "ship a folder that has their targets, or name them in .levelheadignore";
+                ("links to files that are not sent", links, Vec::new(), next_step)
             }
         };
         let message = format!("{subject} has {kind}: {}", list(files).unwrap_or_default());
