@@ -5,7 +5,7 @@ use driver_syntax::{
     keys,
     parse::reader::Section,
 };
-use reconciler_core::{desired::RunSettings, hazard::Hazard, tree::CollectTree as _};
+use reconciler_core::{desired::RunSettings, tree::CollectTree as _};
 
 use super::{budget, limits};
 use crate::{provider::Providers, registry::ProviderRegistry};
@@ -38,13 +38,7 @@ pub fn read(
     let deploy = root.sub("deploy", &keys::DEPLOY, out);
     settings.atomic_off = deploy.raw("atomic").is_some() && !deploy.flag("atomic", out);
     deploy.flag("strict", out);
-    if deploy.raw("keep_databases").is_some() && !deploy.flag("keep_databases", out) {
-        let message = "`keep_databases = false` is no longer a choice";
-        let hint =
-            "remove the key, and list in `boot.scratch` the files that a deploy may leave behind";
-        let span = deploy.raw("keep_databases").map(toml::Spanned::span).unwrap_or_default();
-        out.refuse(Hazard::IgnoredKey, Diagnostic::new(span, message).hint(hint));
-    }
+    deploy.flag("keep_databases", out);
     if let Some(word) = deploy.text("env", out)
         && !["server", "checkout"].contains(&word.value)
     {
@@ -68,6 +62,15 @@ pub fn check_unsafe_modes(root: &Section<'_>, refused: &mut Report) {
         let hint = "remove the key; to override one check, pass `--allow newer-release` or `--allow borrowed-secrets` to `up`";
         refused
             .push(Diagnostic::new(value.span(), "`deploy.strict` cannot be turned off").hint(hint));
+    }
+
+    if let Some(value) = deploy.raw("keep_databases")
+        && !deploy.flag("keep_databases", quiet)
+    {
+        let message = "`deploy.keep_databases` cannot be turned off";
+        let hint =
+            "remove the key, and list in `boot.scratch` the files that a deploy may leave behind";
+        refused.push(Diagnostic::new(value.span(), message).hint(hint));
     }
 
     if let Some(word) = deploy.text("env", quiet).filter(|word| word.value == "checkout") {

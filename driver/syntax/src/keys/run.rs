@@ -190,9 +190,8 @@ tables! {
         strict("0.1.4", Client, Operation): Flag,
         /// Has no effect, and cannot be `checkout`.
         env("0.1.5", Client, Operation): Words(&["checkout", "server"]),
-        /// Only `true` is accepted, and has no effect: no deploy leaves written files behind.
-        #[sample(Invisible, "deploy.keep_databases = true")]
-        keep_databases("0.1.5", Plain, Operation): Flag,
+        /// Has no effect, and cannot be false.
+        keep_databases("0.1.5", Client, Operation): Flag,
     }
 
     ORPHANS("[orphans]") {
