@@ -296,6 +296,8 @@ fn a_safe_mode_changes_nothing_and_an_unsafe_one_stops_only_deploys() {
         ("deploy.env = 'server'", false),
         ("deploy.env = 'checkout'", true),
         ("deploy.atomic = true", false),
+        ("deploy.keep_databases = true", false),
+        ("deploy.keep_databases = false", true),
     ] {
         let file = resolved(top);
         assert_eq!(file.loaded.shape.run_settings(), plain.run_settings(), "{top}");
