@@ -35,7 +35,7 @@ use reconciler_core::{
 use super::{
     budget::cost,
     coverage::{self, NewSecrets},
-    diff::compare::config_changes,
+    diff::{compare::config_changes, private::hide_in_specs},
     edit::resumes,
     fixed_ports::NewPorts,
     guardrails,
@@ -279,7 +279,9 @@ impl PlanJob {
         let unlisted = unlisted.map(|(provider, cause)| not_listed(provider, cause));
         self.decisions.get_or_init(|| decisions);
         let coverage = || Coverage::of(&plan, &self.cluster, &input, self.other_effects());
-        self.coverage.get_or_init(coverage).bind(&mut plan, &self.cluster, &self.target);
+        let coverage = self.coverage.get_or_init(coverage);
+        coverage.bind(&mut plan, &self.cluster, &self.target);
+        hide_in_specs(&mut plan, coverage, &self.cluster, [&self.base, &self.target]);
         Claim::describe(&self.claims.taken, &mut plan, &self.target);
         self.new_ports.check()?;
         check_env_values(&plan, &self.target)?;

@@ -3,5 +3,5 @@
 pub mod compare;
 mod deploy;
 mod keys;
-mod private;
+pub(super) mod private;
 mod value;

@@ -1,8 +1,14 @@
-//! Keeps the values of env files out of the differences that a plan shows.
+//! Keeps the values of env files out of the differences and the specs that a plan shows.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
-use reconciler_core::{desired::ClusterShape, redact::MARK, tree::CollectTree as _};
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec},
+    observed::ClusterState,
+    plan::{Coverage, LifecyclePlan, StoredPlan},
+    redact::MARK,
+    tree::CollectTree as _,
+};
 
 use super::value::{Value, format_pair};
 
@@ -57,6 +63,22 @@ impl PrivateValues {
         format_pair(shown_old.as_ref(), shown_new.as_ref())
     }
 
+    /// `spec` without these values. `declared` are the texts of the specs whose values are all listed.
+    fn hidden_spec(&self, spec: &NodeSpec, declared: &BTreeSet<&String>) -> NodeSpec {
+        let mut shown = spec.clone();
+        let boot = &mut shown.boot;
+        let verify = boot.verify.iter_mut().flat_map(|check| &mut check.argv);
+        for text in boot.command.iter_mut().chain(boot.env.values_mut()).chain(verify) {
+            // The text of an old node may have an earlier value, which nothing lists.
+            let is_declared = declared.contains(&&*text);
+            *text = if is_declared { self.hidden_in(text) } else { MARK.to_owned() };
+        }
+        for text in shown.shape.labels.values_mut().chain(&mut shown.boot.workdir) {
+            *text = self.without_parts(text);
+        }
+        shown
+    }
+
     fn hidden(&self, value: &Value) -> Value {
         match value {
             Value::Literal(text) => Value::Literal(self.without_parts(text)),
@@ -78,6 +100,42 @@ impl PrivateValues {
     fn without_parts(&self, text: &str) -> String {
         self.parts.iter().fold(text.to_owned(), |text, value| text.replace(value, MARK))
     }
+}
+
+/// Takes the values of env files out of the specs of `plan`. Its hash covers those, and so changes.
+pub(in crate::plan) fn hide_in_specs(
+    plan: &mut LifecyclePlan,
+    coverage: &Coverage,
+    cluster: &ClusterState,
+    [base, target]: [&ClusterShape; 2],
+) {
+    let private = PrivateValues::of(base, target);
+    if private.all.is_empty() || plan.specs.is_empty() {
+        return;
+    }
+
+    let declared: BTreeSet<&String> =
+        target.groups().flat_map(|group| group.spec.boot.texts()).collect_tree();
+    for (revision, shown) in &mut plan.specs {
+        let records = cluster.groups().flat_map(|(_, group)| group.records());
+        let node =
+            records.flat_map(|record| record.attempts()).find(|node| node.revision == *revision);
+        let mut groups = target.groups().chain(base.groups());
+        let group = groups.find(|group| group.revision == *revision);
+
+        let spec = group.map(|group| Arc::clone(&group.spec));
+        if let Some(spec) = spec.or_else(|| node.map(|node| node.spec.declared())) {
+            let hidden = private.hidden_spec(&spec, &declared);
+            *shown = hidden.with_stored_commands_redacted().canon().redacted();
+        }
+    }
+
+    plan.hash = coverage.hash(&StoredPlan {
+        header: plan.header.clone(),
+        specs: plan.specs.clone(),
+        steps: plan.steps.clone(),
+        impacts: plan.impacts.clone(),
+    });
 }
 
 #[cfg(test)]

@@ -40,7 +40,10 @@ fn no_plan_and_no_backup_has_a_value_of_an_env_file() {
     write_values(&world, "new");
     let plan = world.run(&["plan"]).out;
     assert!(plan.contains(r#"~ boot.env.MAILGUN: "[redacted]" -> "[redacted]""#), "{plan}");
-    for words in [&["plan"][..], &["plan", "--json"], &["up", "--yes"], &["rollback", "--yes"]] {
+    let rollback = ["rollback", "--dry-run", "--json"];
+    for words in
+        [&["plan"][..], &["plan", "--json"], &["up", "--yes"], &rollback, &["rollback", "--yes"]]
+    {
         let done = world.run(words);
         assert!(!done.out.contains("Zq81") && !done.err.contains("Zq81"), "{done:?}");
     }
