@@ -11,6 +11,7 @@ use driver_planner::plan::{prerequisites::Checks, releases::check_prepared};
 use driver_protocol::{Plan, Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{Preparation, permit::Permit};
+use executor_secret::written;
 use reconciler_core::{id::PlanHash, release};
 use tokio::time::Instant;
 
@@ -47,6 +48,12 @@ impl Preparations {
     /// Journals a release and prepares its machines. `then` comes back as [`Message::Checked`].
     pub(crate) fn begin(cx: &mut Context, preparing: Preparing, then: DeferredApply) {
         let Preparing { release, commit, machines, checks, instead } = preparing;
+
+        // The output of a setup is shown while it runs, before any shape has its command.
+        for machine in &machines {
+            cx.secrets.hide(written::in_spec(&machine.spec));
+        }
+
         Self::follow(cx, false);
         cx.submit(commit);
         let hash = checks.prepared;
