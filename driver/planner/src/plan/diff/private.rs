@@ -70,7 +70,7 @@ impl PrivateValues {
         let verify = boot.verify.iter_mut().flat_map(|check| &mut check.argv);
         for text in boot.command.iter_mut().chain(boot.env.values_mut()).chain(verify) {
             // The text of an old node may have an earlier value, which nothing lists.
-            let is_declared = declared.contains(&&*text);
+            let is_declared = declared.contains(&*text);
             *text = if is_declared { self.hidden_in(text) } else { MARK.to_owned() };
         }
         for text in shown.shape.labels.values_mut().chain(&mut shown.boot.workdir) {
