@@ -5,10 +5,11 @@ use std::{collections::BTreeMap, sync::Arc};
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
     hazard::Hazard,
+    id::SessionId,
     observed::{ClusterState, NodeStage, StageName},
     release::{
         Course, Deploy, Kind, NoRollback, Outcome, Pending, Pointers, Refresh, Release,
-        ReleaseNote, Rollback, Source, UNBUILT, VariablesEdit, after_deploy, after_file,
+        ReleaseNote, Rollback, Scope, Source, UNBUILT, VariablesEdit, after_deploy, after_file,
         course_of_rollback, going_back_together, jobs_released_with, newer_release, outcome,
         pointers, restore, results,
     },
@@ -45,7 +46,9 @@ impl Run {
             if let NodeStage::Dormant { completed, .. } = &mut dormant {
                 *completed = (slot == "migrate-0").then_some(T0);
             }
-            in_stage(&self.0, &slot, dormant)
+            let mut record = in_stage(&self.0, &slot, dormant);
+            record.next_session = SessionId::new(2);
+            record
         }));
         ready.fold_run_record(RunFact::Results(self.1.clone()));
         if let Some(results) = results(&ready, &self.0) {
@@ -159,7 +162,8 @@ fn a_rollback_cannot_return_to_a_release_whose_migration_has_not_completed() {
     unmigrated.fold_run_record(RunFact::Results(run.1.clone()));
     let to = |number| course_of_rollback(&unmigrated, &run.0, Kind::Rollback, &[], Some(number));
     assert_eq!(to(2).err(), Some(NoRollback::Unmigrated(2, group("migrate"))));
-    assert_eq!(to(1).err(), Some(NoRollback::OnlyJob(group("migrate"))));
+    let to_first = to(1).unwrap();
+    assert_eq!(to_first.rollback().unwrap().jobs, [group("migrate")], "the job does not run again");
 }
 
 #[test]
@@ -174,7 +178,7 @@ fn only_a_rollback_to_an_earlier_release_drops_what_waits_for_the_open_one() {
     let live = run.0.with_origin(origin);
 
     let to = |number| course_of_rollback(&run.ready(), &live, Kind::Rollback, &[], Some(number));
-    assert!(matches!(to(1), Ok(Course::Reject(_))));
+    assert!(matches!(to(1), Ok(Course::Return(rollback)) if rollback.scope == Scope::Everything));
     assert!(matches!(to(2), Ok(Course::Aside)));
 }
 

@@ -250,7 +250,7 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
     project.0.expect(0, &["run", "report", "--yes"]);
     assert!(project.read("log").contains("report 2 done"));
     let plan = project.0.expect(0, &["rollback", "--dry-run"]).out;
-    assert!(plan.contains("create web-0") && plan.contains("destroy front-0"), "{plan}");
+    assert!(plan.contains("+ group web") && plan.contains("destroy front-0"), "{plan}");
 
     project.put("fail-migrate-3", "");
     project.up(72, 3);
