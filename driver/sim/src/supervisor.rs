@@ -44,7 +44,7 @@ impl Supervisor {
         scenario: &Scenario,
         ended: UnboundedReceiver<usize>,
     ) -> Self {
-        let shape = fleet::shape(&scenario.groups).ok().map(Arc::new);
+        let shape = fleet::shape(&scenario.groups, scenario.seed).ok().map(Arc::new);
         shared.with(|sim| {
             sim.file = (1, shape);
             sim.edit_config(|_| ());

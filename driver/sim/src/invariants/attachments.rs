@@ -2,6 +2,7 @@
 
 use checkpoint::store::ResourceStore as _;
 use reconciler_core::{
+    desired::ClusterShape,
     effect::{Action, CommandKind, NodeManagerCommand},
     id::ResourceId,
     resource::{ResourceAction, ResourceRecord, ResourceState},
@@ -84,11 +85,25 @@ pub(crate) fn data_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     };
     let by_operator =
         written.commit.used_plan.is_some() && commands_of(sim, written).next().is_some();
-    sim.disk.recovered_resources().iter().try_for_each(|record| {
-        unless(record.deletion.is_some() && !had_deletion(&record.id) && !by_operator, || {
-            format!("no operator confirmed the deletion of {}", record.id)
-        })
-    })
+    if by_operator {
+        return Ok(());
+    }
+
+    // An atomic release keeps a confirmed deletion until its nodes have succeeded.
+    let confirmed = written.shape.map(waiting_deletions).unwrap_or_default();
+    let waiting = written.commit.shape.iter().flat_map(|row| waiting_deletions(&row.shape));
+    let records = sim.disk.recovered_resources();
+    let begun =
+        records.iter().filter(|record| record.deletion.is_some() && !had_deletion(&record.id));
+    for id in waiting.chain(begun.map(|record| record.id.clone())) {
+        unless(!confirmed.contains(&id), || format!("no operator confirmed the deletion of {id}"))?;
+    }
+    Ok(())
+}
+
+fn waiting_deletions(shape: &ClusterShape) -> Vec<ResourceId> {
+    let pending = shape.origin().releases.pending.iter();
+    pending.flat_map(|pending| pending.deletions.keys().cloned()).collect()
 }
 
 pub(crate) fn no_surge_over_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {

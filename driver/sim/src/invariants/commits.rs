@@ -179,7 +179,9 @@ pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                         .is_some_and(|node| node.revision != group.revision);
                 let both = written.all.iter().chain(sim.disk.records());
                 both.filter(|it| it.slot.group == *on).any(|it| it.hold.is_some())
-                    && (runs_old_code || super::releases::went_back_without(sim, &group.group, on))
+                    && (runs_old_code
+                        || super::releases::went_back_without(sim, &group.group, on)
+                        || super::releases::was_undone_without(sim, &group.group, on))
             };
             if *condition == GateCondition::Completed
                 && (is_repaired(sim, &intent.slot) || is_left_behind())

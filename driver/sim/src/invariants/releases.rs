@@ -7,6 +7,7 @@ use reconciler_core::{
     desired::{GateCondition, GroupKind},
     id::GroupId,
     reconcile::held_back,
+    release::Kind,
 };
 
 use super::{
@@ -101,4 +102,16 @@ pub(crate) fn rollback_unblocks(sim: &Simulation, event: &Event<'_>) -> CheckRes
             })
         },
     )
+}
+
+/// True if a rollback has followed the last change of `job`, and `group` has its code from before that.
+pub(super) fn was_undone_without(sim: &Simulation, group: &GroupId, job: &GroupId) -> bool {
+    let Some(row) = sim.disk.shape() else { return false };
+    let mut latest_first = row.shape.origin().releases.list.iter().rev();
+    let mut has_rollback = false;
+    let of_job = latest_first.find(|release| {
+        has_rollback |= release.kind != Kind::Deploy;
+        release.groups.contains_key(job) || release.groups.contains_key(group)
+    });
+    has_rollback && of_job.is_some_and(|release| !release.groups.contains_key(group))
 }

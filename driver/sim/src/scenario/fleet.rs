@@ -116,12 +116,17 @@ fn declaring(
     Ok(shape)
 }
 
-pub(crate) fn shape(groups: &[Group]) -> Result<ClusterShape, ShapeError> {
+/// The first shape of a scenario without a setup. An odd seed turns `deploy.atomic` off.
+pub(crate) fn shape(groups: &[Group], seed: u64) -> Result<ClusterShape, ShapeError> {
     let specs = groups.iter().filter_map(|group| {
         let name = group.name.parse().ok()?;
         Some(RunNodeGroupSpec::new(name, group.count, spec(group, 0), policy(group)))
     });
-    declaring(Generation::new(1), specs.collect())
+    let shape = declaring(Generation::new(1), specs.collect())?;
+
+    let mut settings = shape.run_settings().clone();
+    settings.atomic_off = !seed.is_multiple_of(2);
+    Ok(shape.with_run_settings(settings))
 }
 
 /// Returns `shape` with one group replaced by the result of `change`.
@@ -133,5 +138,6 @@ pub(crate) fn changed(
     let specs = shape.groups().map(|spec| {
         if spec.group.as_str() == group { change(spec) } else { RunNodeGroupSpec::clone(spec) }
     });
-    declaring(shape.generation, specs.collect())
+    Ok(declaring(shape.generation, specs.collect())?
+        .with_run_settings(shape.run_settings().clone()))
 }

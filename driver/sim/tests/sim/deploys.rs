@@ -23,6 +23,12 @@ fn migration(then: impl IntoIterator<Item = Value>) -> Script {
     script(&json!({"kind": "job"}), &setup, &first.into_iter().chain(then).collect())
 }
 
+/// A release of `script` stays open after its migration has failed.
+fn with_atomic_off(mut script: Script) -> Script {
+    script.setup.as_mut().unwrap().atomic_off = true;
+    script
+}
+
 #[track_caller]
 fn assert_shows(script: Script, expected: [&str; 2]) {
     let script = Script { expected: expected.map(str::to_owned).into(), ..script };
@@ -55,19 +61,15 @@ fn a_deploy_waits_for_a_migration() {
         json!([40, {"exit": ["web-0", 0]}]),
         json!([70, {"exit": ["web-0", 0]}]),
     ]);
-    assert_shows(
-        script,
-        ["is running the job `web`): Up", "release 3 by the config file: deployed"],
-    );
+    assert_shows(script, ["is running the job `web`): Up", "release 3 by somebody: deployed"]);
 }
 
 #[test]
 fn up_retries_a_failed_migration() {
     let retry = [json!([50, {"command": "up"}]), json!([60, {"exit": ["web-0", 0]}])];
-    assert_shows(
-        migration(failures(10..40).chain(retry)),
-        ["confirmed: Up", "release 2 by the config file: deployed"],
-    );
+    let script = migration(failures(10..40).chain(retry));
+    assert_shows(script.clone(), ["release 2 by somebody: failed", "web-0: handed-off -> dormant"]);
+    assert_shows(with_atomic_off(script), ["Command(Up)", "release 2 by somebody: deployed"]);
 }
 
 /// The migration `web`, the service `api` that waits for it, and the scheduled job get new code.
@@ -96,7 +98,8 @@ fn defects_of_a_failed_migration_are_found() {
         json!([55, crash()]),
         json!([60, {"scale": ["api", 2]}]),
     ];
-    assert_found("rollback-forgotten", release_with_migration(failures(12..45).chain(rollback)));
+    let script = release_with_migration(failures(12..45).chain(rollback));
+    assert_found("rollback-forgotten", with_atomic_off(script));
 }
 
 #[test]

@@ -319,7 +319,12 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
 
     // A group that the file has left out may stay until the new nodes have succeeded.
     if let Request::Up(file) = &request {
-        after.retain(|name, _| file.contains_key(name));
+        // The list of the file lacks the groups that come with random edits.
+        let has_edits = sim.setup().is_some_and(|setup| setup.edits.is_some());
+        let pending = row.shape.origin().releases.pending.iter();
+        let leaving: Vec<_> = pending.flat_map(|pending| &pending.removed_groups).collect();
+        let is_leaving = |name: &str| leaving.iter().any(|group| group.as_str() == name);
+        after.retain(|name, _| file.contains_key(name) || (has_edits && !is_leaving(name)));
     }
 
     // A rollback of one group withdraws an unfinished `env set` for the whole run, although the other

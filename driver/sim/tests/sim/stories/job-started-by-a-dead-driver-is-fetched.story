@@ -15,7 +15,7 @@
 {"at":63687,"input":{"crash":["after-effect",939]}}
 {"at":68415,"input":{"crash":["during-effect",149]}}
 {"at":70768,"input":{"scale":["zip",2]}}
-{"at":72640,"input":{"crash":["now",166052]}}
+{"at":73600,"input":{"crash":["now",165092]}}
 {"at":81507,"input":{"revise":["zip",2]}}
 {"at":85072,"input":{"revise":["db",2]}}
 {"at":114899,"input":{"exit":["train-1",0]}}

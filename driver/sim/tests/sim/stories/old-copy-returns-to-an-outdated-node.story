@@ -35,7 +35,7 @@
 {"action":[141795,{"command":{"migrate":["web","own"]}}]}
 {"action":[145342,{"command":{"migrate":["db","own"]}}]}
 {"action":[154362,{"command":{"restore":null}}]}
-{"action":[158545,{"host-up":"a"}]}
+{"action":[170000,{"host-up":"a"}]}
 {"action":[182295,"authority-revokes"]}
 {"action":[192462,{"command":{"uncordon":"b"}}]}
 {"expect":"rolling back to f4c4c99bda53"}

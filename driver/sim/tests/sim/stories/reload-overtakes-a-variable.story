@@ -1,4 +1,4 @@
-{"story":1,"seed":1799183000000786,"bug":null,"groups":[{"name":"db","count":1,"provider":"strict","kind":"service","surge":1,"after":null,"probed":true},{"name":"web","count":3,"provider":"rented","kind":"service","surge":1,"after":["db","ready"]}]}
+{"story":1,"seed":1799183000000786,"bug":null,"groups":[{"name":"db","count":1,"provider":"strict","kind":"service","surge":1,"after":null,"probed":true},{"name":"web","count":3,"provider":"strict","kind":"service","surge":1,"after":["db","ready"]}]}
 {"at":65772,"input":{"revise":["web",2]}}
 {"at":68561,"input":{"exit":["web-0",1]}}
 {"at":68561,"input":{"exit":["web-1",1]}}
@@ -6,4 +6,5 @@
 {"action":[16420,{"command":{"set-variable":2}}]}
 {"action":[62788,{"revoke":0}]}
 {"action":[101284,{"command":{"restore":2}}]}
+{"expect":"release 3 by the config file: deployed"}
 {"expect":"confirmed: Restore(Some(2))"}

@@ -9,4 +9,4 @@
 {"action":[112028,{"command":{"uncordon":"c"}}]}
 {"action":[166693,{"command":{"restore":null}}]}
 {"expect":"web-0: completed"}
-{"expect":"release 2 by the config file: rolled back"}
+{"expect":"release 2 by somebody: rolled back"}
