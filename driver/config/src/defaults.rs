@@ -13,7 +13,7 @@ use driver_syntax::{
     parse::{reader::Section, version::FileVersion},
 };
 use reconciler_core::{
-    desired::{DefaultsByProvider, ProviderDefaults, ResourceSpec},
+    desired::{DefaultsByProvider, Probe, ProviderDefaults, ResourceSpec},
     id::{GroupId, ProviderName, ResourceName},
     time::Millis,
     tree::CollectTree as _,
@@ -21,6 +21,9 @@ use reconciler_core::{
 
 /// The time that `boot.setup` gets unless the group sets `policy.timeouts.create`.
 const SETUP_TIME: Duration = Duration::from_mins(15);
+
+/// The `progress_deadline` of a service that is down for as long as its new process does not listen.
+const OUTAGE_DEADLINE: Millis = Millis::from_secs(45);
 
 /// Starts the processes of a version 2 file in its directory, and those with `source` in their
 /// snapshot, unless they set `workdir`.
@@ -81,6 +84,39 @@ pub(super) fn boot_times(
         }
         if parsed.table(&["policy", "update"]).raw("progress_deadline").is_none() {
             extend(&mut parsed.policy_mut().update.progress_deadline);
+        }
+    }
+}
+
+/// Shortens the deadline of a lone served process that stops first, so that a release which never listens
+/// is soon rolled back. A file that says anything about the start of its nodes keeps the usual one.
+pub(super) fn outage_deadlines(providers: &Providers, groups: &mut [ParsedGroup<'_>]) {
+    // A new container or machine may need minutes before its program starts.
+    let starts_at_once = |name: &ProviderName| {
+        providers.valid.get(name).is_some_and(|decl| decl.kind == BUILT_IN || decl.kind == "ssh")
+    };
+
+    for parsed in groups {
+        let group = &parsed.group;
+        let policy = &group.policy;
+        let is_outage = group.count == 1 && policy.update.surge(1) == 0;
+        let is_process =
+            group.spec.shape.image.is_none() && parsed.rules.providers.iter().all(starts_at_once);
+        // A database may need minutes to recover its files, and must not be stopped for that.
+        let has_data = group.spec.boot.uses_data() || !group.spec.volume_mounts().is_empty();
+        if !is_outage || !is_process || has_data {
+            continue;
+        }
+
+        let update = parsed.table(&["policy", "update"]);
+        let has_own_start = update.raw("progress_deadline").or(update.raw("observation")).is_some()
+            || parsed.table(&["boot"]).raw("settle").is_some()
+            || parsed.table(&["policy"]).raw("probes").is_some()
+            || !policy.hooks.is_empty()
+            || !group.spec.boot.verify.is_empty();
+        let is_served = policy.probes.readiness.as_deref().is_some_and(Probe::is_of_served_port);
+        if is_served && !has_own_start {
+            parsed.policy_mut().update.progress_deadline = OUTAGE_DEADLINE;
         }
     }
 }

@@ -310,6 +310,8 @@ fn root_settings(
     driver_sections::boot::files::apply(base_dir(source), &mut parsed, out);
     if inputs.is_development {
         super::development::apply(root, &mut parsed, &mut resources);
+    } else {
+        defaults::outage_deadlines(&providers, &mut parsed);
     }
     let is_cluster = |name: &ProviderName| {
         let factory = providers.valid.get(name).and_then(|decl| registry.get(&decl.kind));

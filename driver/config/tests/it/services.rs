@@ -120,6 +120,25 @@ fn a_request_gets_five_minutes_to_drain_unless_the_file_sets_a_limit() {
 }
 
 #[test]
+fn a_lone_process_that_stops_first_has_a_short_deadline() {
+    let rows = [
+        ("[service.web]", 45),
+        ("[service.web]\ndomains = 'a.test'", 300),
+        ("policy.update.progress_deadline = '5m'\n[service.web]", 300),
+        ("policy.probes.startup.tcp = 'http'\n[service.web]", 300),
+        ("", 300),
+    ];
+    let registry = ProviderRegistry::new([Arc::new(ProcessFactory) as Arc<dyn ProviderFactory>]);
+    for (lines, seconds) in rows {
+        let text = file(2, &format!("boot.ports = ['http']\n{lines}"));
+        let shape = check(&Source::new("cluster.toml", &text), &registry).unwrap().shape;
+
+        let update = &shape.groups().next().unwrap().policy.update;
+        assert_eq!(update.progress_deadline.get() / 1_000, seconds, "{lines}");
+    }
+}
+
+#[test]
 fn each_mistake_gets_one_error() {
     let rows = [
         ("[service.wbe]", "there is no group `wbe`"),
