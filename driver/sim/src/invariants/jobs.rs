@@ -210,7 +210,11 @@ pub(super) fn has_outputs(sim: &Simulation, slot: &LogicalNodeId) -> bool {
 /// Records a start that was applied.
 pub(super) fn started(sim: &mut Simulation, call: &Call) {
     let is_late = sim.now() > call.deadline || call.process + 1 < sim.processes.len();
-    if is_late || !has_outputs(sim, &call.slot) {
+    let is_current =
+        sim.disk.record(&call.slot).is_some_and(|record| record.attempt == call.attempt);
+    let is_fetched =
+        call.slot.group.as_str() == TRAIN || (is_current && has_outputs(sim, &call.slot));
+    if is_late || !is_fetched {
         return;
     }
     sim.truth.training.unfetched.insert(call.attempt.uuid);

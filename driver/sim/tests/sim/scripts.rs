@@ -181,6 +181,15 @@ fn a_rented_job_without_outputs_is_fetched_from_and_released() {
 }
 
 #[test]
+fn a_rented_job_is_fetched_from_before_it_migrates() {
+    let job = json!({"kind": "job", "provider": "rented"});
+    let steps = json!([[30, {"command": {"migrate": ["web", "strict"]}}]]);
+    let outcome = play(&script(&job, &json!({"stop-after": 120}), &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("web-0: fetched and verified"), "{}", outcome.trace);
+}
+
+#[test]
 fn a_job_outlives_its_machine_but_not_its_own_crash() {
     let setup = json!({"training": ["rented", 1], "minimal-job": true});
     let steps =

@@ -82,9 +82,12 @@ impl Budget {
             occupied: state.occupied_slots().collect(),
             ..Self::default()
         };
-        if settings.is_some_and(|it| it.surge_unless_data)
-            && (has_gpus || has_slot_data(state, wanted, &budget.occupied))
-        {
+        let lacks_room = settings.is_some_and(|it| it.surge_unless_data)
+            && (has_gpus || has_slot_data(state, wanted, &budget.occupied));
+        // Outputs are fetched only from the current attempt of a slot.
+        let has_outputs = wanted.policy.kind == GroupKind::Job
+            && state.others(wanted.revision).any(|record| record.outputs().is_some());
+        if lacks_room || has_outputs {
             (budget.surge_max, budget.unavailable_max) = (0, budget.unavailable_max.max(1));
         }
         if freeze.is_none() && !budget.is_held {

@@ -57,6 +57,11 @@ impl RunNodeGroupSpec {
 
     /// Makes updates verify each new node before they retire the old one.
     fn surge_first(&mut self) {
+        // A job serves nobody, and two of its attempts cannot share their results.
+        if self.policy.kind == crate::desired::GroupKind::Job {
+            return;
+        }
+
         let update = &mut Arc::make_mut(&mut self.policy).update;
         (update.mode, update.max_unavailable) = (UpdateMode::Rolling, Amount::Nodes(0));
         if update.max_surge.is_zero() {
