@@ -225,6 +225,7 @@ impl Undo<'_> {
         let resources = self.resources(&shape)?;
         let mut shape =
             routes::with_ingress_of(self.with_backups(shape.with_resources(resources)), before);
+        shape = routes::with_certificate_files_of(&shape, self.live);
         if !self.rollback.drops_new_logins || has_new_service {
             shape = routes::with_logins_of(&shape, self.live);
         }

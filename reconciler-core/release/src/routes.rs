@@ -3,7 +3,7 @@
 use alloc::{boxed::Box, sync::Arc};
 
 use crate::{
-    desired::{ClusterShape, HttpOptions, HttpRoute, ResourceSpec, ServiceSpec},
+    desired::{ClusterShape, HttpOptions, HttpRoute, ResourceSpec, ServiceSpec, Tls},
     id::{ResourceId, ResourceName},
 };
 
@@ -165,6 +165,29 @@ pub(super) fn with_ingress_of(shape: ClusterShape, other: &ClusterShape) -> Clus
     }
     settings.ingress = Some(ingress);
     shape.with_run_settings(settings)
+}
+
+/// `shape`, in which each service with certificate files has the paths of those in `other`.
+///
+/// The paths are absolute, and change when the driver moves to another machine. So they belong to no release.
+pub(super) fn with_certificate_files_of(
+    shape: &ClusterShape,
+    other: &ClusterShape,
+) -> ClusterShape {
+    let mut result = shape.clone();
+    for (name, service) in shape.services() {
+        let same = other.services().find(|(other_name, _)| *other_name == name);
+        let Some(present) = same.and_then(|(_, service)| service.http.as_ref()) else { continue };
+
+        let mut service = service.clone();
+        if let Some(http) = &mut service.http
+            && matches!((&http.tls, &present.tls), (Tls::Files { .. }, Tls::Files { .. }))
+        {
+            http.tls = present.tls.clone();
+            result = result.with_resource(name.clone(), ResourceSpec::Service(service));
+        }
+    }
+    result
 }
 
 fn is_port_taken(service: &ServiceSpec, shape: &ClusterShape) -> bool {

@@ -123,7 +123,7 @@ fn is_reshaped(live: &ClusterShape, target: &ClusterShape) -> bool {
     let difference = pending::difference(live, target);
     !difference.removed_groups.is_empty()
         || !difference.crons.is_empty()
-        || live.services().ne(target.services())
+        || routes::with_certificate_files_of(live, target).services().ne(target.services())
 }
 
 fn note_restored(origin: &mut Origin, [old, new]: [&ClusterShape; 2], earlier: &ClusterShape) {
