@@ -20,11 +20,14 @@ step() {
     echo "$kind $code $name" >"$last.step"
 }
 
+# True if the binary has the defaults of 0.2.0: `up` leaves a driver, and no save rents a machine.
+has_safe_defaults() { [[ $(levelhead help up) == *--once* ]]; }
+
 # Runs `levelhead`. The scenarios start their drivers themselves, so `up` and `apply` leave one only with -d, as they
 # did in the recorded releases.
 without_driver() {
     local once=()
-    if [[ "$* " =~ ^(--json\ )?(up|apply)\  && " $* " != *" -d "* && $(levelhead help up) == *--once* ]]; then
+    if [[ "$* " =~ ^(--json\ )?(up|apply)\  && " $* " != *" -d "* ]] && has_safe_defaults; then
         once=(--once --allow unsupervised)
     fi
     levelhead "$@" "${once[@]}"

@@ -27,6 +27,7 @@ change restart api-0
 change scale api=1
 change restart --rolling api
 sed -i 's/VERSION = "1"/VERSION = "2"/; s/^count = 2/count = 1/' cluster.toml
+! has_safe_defaults || given up --yes
 until_status '.groups[0].update == null and .nodes[0].attempt == 3 and .state == "converged"'
 change migrate api --to spare
 pin status

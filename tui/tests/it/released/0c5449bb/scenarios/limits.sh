@@ -82,11 +82,18 @@ timezone = "UTC"
 window = [{ at = "00:00", length = "7d", allow = ["restart"] }]
 TOML
 given up --yes
+# `budget clear` has rented a machine, and so has left a driver.
+! has_safe_defaults || given driver --stop
 drive
 pin scale api=1 --dry-run
 pin scale api=1 --yes
 pin scale api=1 --yes --override-maintenance urgent
-sed -i 's/VERSION = "1"/VERSION = "2"/' cluster.toml
+if has_safe_defaults; then
+    # An update rents a machine, so it waits for `up` and not for a window.
+    sed -i 's/^count = 2/count = 0/' cluster.toml
+else
+    sed -i 's/VERSION = "1"/VERSION = "2"/' cluster.toml
+fi
 until_status '.maintenance.deferred != null'
 pin status
 pin maintenance status
