@@ -43,11 +43,11 @@ fn devices(world: &World) -> Vec<String> {
 fn processes_get_their_own_devices_through_an_update_and_top_measures_them() {
     let world = local(TWO_GPUS);
     let server = SLEEPER.replace("sleep 600", "{levelhead} node --port {port}");
-    let served = "boot.ports = ['http']\npolicy.probes.readiness.http = '/'\n[service.web]\n";
+    let service = "boot.ports = ['http']\npolicy.probes.readiness.http = '/'\n[service.web]\n";
     for version in [1, 2] {
         write_v2(
             &world,
-            &format!("[group.web]\ncount = 2\nboot.env.V = '{version}'\n{server}{served}"),
+            &format!("[group.web]\ncount = 2\nboot.env.V = '{version}'\n{server}{service}"),
         );
         let plan = world.json(&["plan"]);
         world.expect(0, &["up", "--confirm", plan["hash"].as_str().unwrap()]);
