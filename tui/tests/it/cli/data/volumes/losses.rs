@@ -74,6 +74,6 @@ fn an_atomic_release_that_fails_returns_to_the_volume_that_it_has_undeclared() {
     run(&world, 0, "up --yes");
     fs::write(directory(&world, "old").join("row"), "kept").unwrap();
     world.write(&file("new", "false"));
-    assert!(!run(&world, 72, "up --yes").err.contains("volume prune"));
+    assert!(!run(&world, 72, "up --yes --allow empty-data").err.contains("volume prune"));
     assert_eq!(run(&world, 0, "exec db-0 -- cat row").out, "kept");
 }
