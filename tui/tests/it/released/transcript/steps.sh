@@ -33,6 +33,10 @@ without_driver() {
     levelhead "$@" "${once[@]}"
 }
 
+# The flag for a deploy on stored hosts. Their archive has no fractions of seconds, so the files of the
+# release seem to have been written by its nodes.
+on_unpacked_release() { ! has_safe_defaults || echo --allow=files-left-behind; }
+
 # Pins the JSON and the exit code of a command.
 pin() { step "$*" without_driver --json "$@"; }
 
@@ -122,6 +126,17 @@ machines() { find cloud -name '*.json' -exec cat {} + | jq -cs 'map([.lease.id, 
 
 # Copies files of the release's folder `files` into the run's directory.
 use() { for file in "$@"; do cp "/mnt/release/files/$file" "${file/#*.toml/cluster.toml}"; done; }
+
+# Accepts connections on the ports that `cloud.py` reports for its machines, since a served port is probed.
+open_cloud_ports() {
+    python3 -S -c '
+import select, socket
+servers = [socket.create_server(("127.0.0.1", port)) for port in range(9000, 9010)]
+while True:
+    for server in select.select(servers, [], [])[0]:
+        server.accept()[0].close()' >/dev/null 2>&1 &
+    disown
+}
 
 # Packs paths below /mnt for `run.py store`, and unpacks them again. A kept state knows its files by their times, which
 # only the POSIX format keeps exactly.

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Volumes, services, jobs and the commands that reach into a process.
 use shop.toml cloud.py
+open_cloud_ports
 change up
 drive
 converged

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Every route of the control API, its errors, and the network listener.
 use shop.toml cloud.py
+open_cloud_ports
 given up --yes
 make_certificate
 pin token add ci --read-only

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # A state directory of the release opens whole, and its nodes are adopted.
 unpack state
+open_cloud_ports
 reading stored
 pin journal verify
 pin journal verify backup.db

@@ -12,7 +12,8 @@ pin history
 
 reading live
 write_app 3
-given up -d --yes
+# shellcheck disable=SC2046
+given up -d --yes $(on_unpacked_release)
 step site visit /mnt/host1 192.0.2.12
 secret() { grep -zhoP '^PASSWORD=\K.*' "/proc/$(pgrep -nf '^/mnt/bin/python3 -S serve.py')/environ" | tr -d '\0'; }
 step "the secret" secret

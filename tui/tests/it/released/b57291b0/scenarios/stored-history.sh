@@ -28,5 +28,6 @@ says "site after a rollback to the first release" serving
 
 # `.env` still has the values that `env set` has replaced.
 write_app 5
-exits up -d --yes
+# shellcheck disable=SC2046
+step "up -d --yes" quietly levelhead up -d --yes $(on_unpacked_release)
 says "site after the next deploy" serving
