@@ -397,9 +397,11 @@ impl Group<'_> {
 
     /// True while a node of the desired revision is still under observation.
     fn observes(&self) -> bool {
-        self.seen
-            .zip(self.wanted)
-            .is_some_and(|(seen, wanted)| unproven(self.observed, seen, wanted, self.now) > 0)
+        let Some((seen, wanted)) = self.seen.zip(self.wanted) else { return false };
+
+        // The observation of a judged update lasts until its requests have been counted.
+        let caution = Caution::of(self.observed, self.desired, self.name, self.now);
+        unproven(self.observed, seen, wanted, caution.observed_until(self.now)) > 0
     }
 }
 
