@@ -22,6 +22,8 @@ fn on_host(vast: &Vast, world: &World) -> Vec<String> {
 }
 
 fn restore(world: &World) {
+    // A command that rents the first machine leaves a driver.
+    world.run(&["driver", "--stop"]);
     let shown = world.json(&["journal", "restore", "before.db"]);
     world.expect(
         0,

@@ -9,7 +9,7 @@ use super::support::{SLEEPS, Vast, set_secret, shows};
 const LOGINS: &str = r#"registries."localhost" = { username = "me", password = "file:pull.key" }"#;
 
 #[test]
-fn login_is_sent_only_for_its_registry_and_is_never_stored() {
+fn login_is_sent_only_for_its_registry_and_is_stored_only_privately() {
     let Some(vast) = Vast::start() else { return };
     let world = vast.world();
     let write = |image: &str| {
@@ -36,7 +36,8 @@ fn login_is_sent_only_for_its_registry_and_is_never_stored() {
     write("cuda:12");
     shows(&world, 0, "up --yes", "converged: 1 of 1");
     assert!(vast.live()[0]["order"]["image_login"].is_null());
-    let found = Command::new("grep").args(["-rl", "pull-only"]).arg(world.state()).output();
+    let search = ["-rl", "--exclude=node-secrets.json", "pull-only"];
+    let found = Command::new("grep").args(search).arg(world.state()).output();
     let found = found.unwrap();
     assert_eq!(found.status.code(), Some(1), "{found:?}");
 }
