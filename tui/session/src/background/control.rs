@@ -39,7 +39,7 @@ fn path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("background.fifo")
 }
 
-/// Exists if the reader of the pipe gives way to a driver in the foreground.
+/// Exists if a driver in the foreground may replace the reader of the pipe.
 fn replaceable_mark(paths: &StatePaths) -> PathBuf {
     paths.dir().join("background.replaceable")
 }
