@@ -13,7 +13,11 @@ use super::{
     registry::{CheckResult, unless},
     truth::commands_of,
 };
-use crate::{scenario::event::Event, simulation::Simulation, world::volume_moves::host_of_copy};
+use crate::{
+    scenario::event::{Event, Written},
+    simulation::Simulation,
+    world::volume_moves::host_of_copy,
+};
 
 fn stored(sim: &Simulation, id: &ResourceId) -> Option<ResourceRecord> {
     sim.disk.recovered_resources().into_iter().find(|record| record.id == *id)
@@ -95,10 +99,20 @@ pub(crate) fn data_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let records = sim.disk.recovered_resources();
     let begun =
         records.iter().filter(|record| record.deletion.is_some() && !had_deletion(&record.id));
-    for id in waiting.chain(begun.map(|record| record.id.clone())) {
+    let begun: Vec<_> = begun.map(|record| record.id.clone()).collect();
+    for id in waiting.chain(begun.iter().cloned()) {
         unless(!confirmed.contains(&id), || format!("no operator confirmed the deletion of {id}"))?;
     }
-    Ok(())
+
+    let Some(id) = begun.first() else { return Ok(()) };
+    unless(!completes_release(written), || format!("{id} is deleted before its release succeeds"))
+}
+
+/// True if the commit ends the wait of the open release, and neither undoes nor replaces that release.
+fn completes_release(written: &Written<'_>) -> bool {
+    let Some((old, row)) = written.shape.zip(written.commit.shape.as_ref()) else { return false };
+    let releases = &row.shape.origin().releases;
+    releases.pending.is_none() && releases.last_number() == old.origin().releases.last_number()
 }
 
 fn waiting_deletions(shape: &ClusterShape) -> Vec<ResourceId> {

@@ -1,6 +1,6 @@
 //! Invariants of the cost budget, of `ttl` and of the restart budget.
 
-use reconciler_core::effect::CommandKind;
+use reconciler_core::{desired::GroupKind, effect::CommandKind};
 
 use super::{
     effects::created,
@@ -49,13 +49,13 @@ pub(crate) fn ttl_ends(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     // A job that may have succeeded in time gets to bring its outputs home. It must not run again.
     let mut of_job =
         sim.resources.leases.values().filter(|lease| lease.slot.group.as_str() == name);
+    let has_lease = of_job.clone().next().is_some();
     let has_ended = |lease: &Resource| {
         !lease.runs() && sim.truth.lives.get(&lease.attempt).is_some_and(|life| life.has_run)
     };
-    let mut slots = sim.disk.records().map(|record| &record.slot);
-    let has_outputs = name == TRAIN
-        || slots.any(|slot| slot.group.as_str() == name && super::jobs::has_outputs(sim, slot));
-    if has_outputs && !matches!(event, Event::Waits) && of_job.all(has_ended) {
+    let may_fetch = |lease: &Resource| name == TRAIN || has_default_outputs(sim, lease);
+    let is_fetching = of_job.all(|lease| has_ended(lease) && may_fetch(lease));
+    if is_fetching && (name == TRAIN || has_lease) && !matches!(event, Event::Waits) {
         return Ok(());
     }
     let first = sim.truth.first_lease.iter().find(|(group, _)| group.as_str() == name);
@@ -66,6 +66,15 @@ pub(crate) fn ttl_ends(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     end.map_or(Ok(()), |end| {
         given_up(sim, event, ("ttl", end), |it| it.slot.group.as_str() == name)
     })
+}
+
+/// True for the lease of a job on a rented machine that has files. The file decides that, not the driver.
+fn has_default_outputs(sim: &Simulation, lease: &Resource) -> bool {
+    let Some(config) = &sim.config else { return false };
+    let mut groups = config.groups.iter().map(|(group, _)| group);
+    let is_job =
+        groups.any(|group| group.name == lease.slot.group.as_str() && group.kind == GroupKind::Job);
+    is_job && lease.provider == RENTED && config.setup.training.is_some()
 }
 
 /// Checks that the leases under a limit that ended at `end` are unwanted as soon as a driver has

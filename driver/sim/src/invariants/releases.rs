@@ -104,14 +104,19 @@ pub(crate) fn rollback_unblocks(sim: &Simulation, event: &Event<'_>) -> CheckRes
     )
 }
 
-/// True if a rollback has followed the last change of `job`, and `group` has its code from before that.
+/// True if the last release of either was a deploy of `job` without `group`, and a rollback has undone
+/// that whole deploy. The rollback of another group or of a later release does not count.
 pub(super) fn was_undone_without(sim: &Simulation, group: &GroupId, job: &GroupId) -> bool {
     let Some(row) = sim.disk.shape() else { return false };
-    let mut latest_first = row.shape.origin().releases.list.iter().rev();
-    let mut has_rollback = false;
-    let of_job = latest_first.find(|release| {
-        has_rollback |= release.kind != Kind::Deploy;
-        release.groups.contains_key(job) || release.groups.contains_key(group)
-    });
-    has_rollback && of_job.is_some_and(|release| !release.groups.contains_key(group))
+    let releases = &row.shape.origin().releases.list;
+    let last = releases
+        .iter()
+        .rfind(|release| release.groups.contains_key(job) || release.groups.contains_key(group));
+    let Some(deploy) = last else { return false };
+    if deploy.kind != Kind::Deploy || deploy.groups.contains_key(group) {
+        return false;
+    }
+
+    let mut later = releases.iter().filter(|release| release.number > deploy.number);
+    later.any(|release| release.kind != Kind::Deploy && release.base < deploy.number)
 }
