@@ -14,7 +14,7 @@ use super::{
     client::{Ended, Exit},
     machines::Place,
     processes,
-    project::{Fault, Role},
+    project::{Fault, Keys, Role},
     promise::Promise,
     site::Site,
     step::{Action, Interruption},
@@ -69,6 +69,10 @@ impl Site {
         self.has_live_edits |=
             matches!(action, Action::Scale { .. } | Action::Stop { .. } | Action::StopNode { .. });
         match action {
+            Action::Minimal => {
+                self.project.keys = Keys::Minimal;
+                Ok(())
+            }
             Action::Deploy | Action::Canary => self.deploy_good(action == Action::Canary),
             Action::Bad { fault } => {
                 self.project.new_version(fault);
@@ -242,11 +246,16 @@ impl Site {
             processes::of_run()?.iter().try_for_each(|process| processes::kill(process.pid))?;
             checks::nothing_runs()
         })?;
-        self.command("driver -d")?;
+        self.start_driver()?;
         if must_return {
             Promise::Repairs.within(self.patience, || self.serves())?;
         }
         Ok(())
+    }
+
+    pub(super) fn start_driver(&mut self) -> Result<()> {
+        self.project.has_own_driver = true;
+        self.command("driver -d").map(drop)
     }
 
     fn follow(&mut self, advice: &Advice) -> Result<()> {

@@ -62,7 +62,7 @@ impl Site {
         Promise::Repairs.within(self.patience, || self.serves_working_copy())?;
 
         // A snapshot from before a deploy may lack its secrets.
-        self.command("driver -d")?;
+        self.start_driver()?;
         self.deploy_good(false)
     }
 

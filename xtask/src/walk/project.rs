@@ -85,6 +85,15 @@ pub(super) enum Route {
     Login,
 }
 
+/// How much the file says about probes, restarts, updates and saves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Keys {
+    /// It has an HTTP probe and short waits, and a driver follows it.
+    Tuned,
+    /// The defaults decide.
+    Minimal,
+}
+
 /// The version whose secret a run on hosts keeps. The user's env file stays at it.
 pub(super) const SEEDED: Version = 1;
 
@@ -97,6 +106,7 @@ fn word(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "each is a separate fact")]
 pub(super) struct Project {
     pub(super) dir: PathBuf,
     uuid: String,
@@ -114,6 +124,9 @@ pub(super) struct Project {
     pub(super) trials: u32,
     /// True if a driver must not apply the file when it is saved.
     pub(super) waits_for_up: bool,
+    /// True once the user has started a driver, which follows the file unless that forbids it.
+    pub(super) has_own_driver: bool,
+    pub(super) keys: Keys,
     pub(super) route: Route,
     pub(super) web_port: u16,
     pub(super) db_port: u16,
@@ -134,6 +147,8 @@ impl Project {
             is_atomic: true,
             trials: 0,
             waits_for_up: false,
+            has_own_driver: false,
+            keys: Keys::Tuned,
             route: Route::Absent,
             web_port: FIRST_WEB_PORT,
             db_port: 5000,
@@ -213,8 +228,7 @@ impl Project {
              {machines}
              [template.base]
              provider = '{provider}'
-             policy.restart.initial = '200ms'
-             policy.stable = '2s'
+             {waits}
              [template.app]
              extends = 'base'
              boot.source = 'app'
@@ -222,7 +236,8 @@ impl Project {
              boot.setup = 'sh app.sh setup'
              boot.env.WALK_DB = '{{service:db}}'",
             uuid = self.uuid,
-            confirm = if self.waits_for_up { "confirm = 'manual'" } else { "confirm = 'auto'" },
+            confirm = self.confirm(),
+            waits = self.tuning("policy.restart.initial = '200ms'\npolicy.stable = '2s'"),
             atomic = if self.is_atomic { "" } else { "deploy.atomic = false" },
             machines = machines.tables(),
             provider = machines.provider(),
@@ -244,6 +259,23 @@ impl Project {
         let next = checkout.join("next.toml");
         fs::write(&next, tables.join("\n"))?;
         Ok(fs::rename(next, checkout.join("cluster.toml"))?)
+    }
+
+    const fn confirm(&self) -> &'static str {
+        match self.keys {
+            Keys::Tuned if self.waits_for_up => "confirm = 'manual'",
+            Keys::Tuned => "confirm = 'auto'",
+            Keys::Minimal if self.waits_for_up && self.has_own_driver => "confirm = 'manual'",
+            Keys::Minimal => "",
+        }
+    }
+
+    /// `lines`, unless the file is minimal.
+    const fn tuning(&self, lines: &'static str) -> &'static str {
+        match self.keys {
+            Keys::Tuned => lines,
+            Keys::Minimal => "",
+        }
     }
 
     fn group(&self, role: Role, machines: &Machines) -> String {
@@ -268,17 +300,21 @@ impl Project {
             }
         }
         lines.push(match role {
+            // It never listens, so the default probe of its port would fail.
             Role::Db => format!(
                 "extends = 'base'
                  boot.command = ['sh', '-c', '{DATABASE}']
                  boot.volumes = ['data']
                  boot.ports = ['sql']
                  policy.probes.readiness.exec = ['true']
-                 policy.update.observation = '500ms'"
+                 {}",
+                self.tuning("policy.update.observation = '500ms'")
             ),
-            Role::Migrate => "kind = 'job'\npolicy.restart.attempts = 2".to_owned(),
+            Role::Migrate => {
+                format!("kind = 'job'\n{}", self.tuning("policy.restart.attempts = 2"))
+            }
             Role::Web => self.web_keys(),
-            Role::Worker => "policy.update.observation = '1s'".to_owned(),
+            Role::Worker => self.tuning("policy.update.observation = '1s'").to_owned(),
             Role::Tick => "kind = 'job'\nschedule = '*/5 * * * * *'".to_owned(),
             Role::Sweep => format!(
                 "extends = 'base'
@@ -292,15 +328,16 @@ impl Project {
 
     fn web_keys(&self) -> String {
         // Only a deaf version needs a short deadline. On a busy machine, good code would miss it.
-        let deadline = if self.ever_had(Fault::DeafWeb) { "15s" } else { "5m" };
+        let deadline = if self.ever_had(Fault::DeafWeb) {
+            "policy.update.progress_deadline = '15s'"
+        } else {
+            self.tuning("policy.update.progress_deadline = '5m'")
+        };
         let canary = if self.has_canary { "policy.update.canary = 1" } else { "" };
-        format!(
-            "boot.ports = ['{}']
-             policy.probes.readiness = {{ http = '/release', interval = '3s' }}
-             policy.update.progress_deadline = '{deadline}'
-             policy.update.observation = '500ms'
-             {canary}",
-            self.port_name
-        )
+        let proof = self.tuning(
+            "policy.probes.readiness = { http = '/release', interval = '3s' }
+             policy.update.observation = '500ms'",
+        );
+        format!("boot.ports = ['{}']\n{proof}\n{deadline}\n{canary}", self.port_name)
     }
 }

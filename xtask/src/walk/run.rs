@@ -21,7 +21,7 @@ const FIXED: [(&str, Place, &str); 7] = [
         "toggle-atomic bad:migrate run:tick rename:web down deploy rollback",
     ),
     ("atomic", Place::Local, "bad:migrate again race:slow-migrate:1500"),
-    ("routes", Place::Local, "edit:login:same:none edit:open:rename-worker:web"),
+    ("routes", Place::Local, "minimal edit:login:same:none edit:open:rename-worker:web"),
     ("numbers", Place::Local, "tune:web tune:worker rollback sweep:2 stop:web deploy"),
     ("secrets", Place::Hosts, "bad:web kill:web reboot bad:setup from:ci env-edit from:stale"),
     // The scheduled job is created on a host that is cut off, and must leave no tunnel there.

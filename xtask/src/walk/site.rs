@@ -11,10 +11,10 @@ use super::{
     machines::{Machines, Place},
     oracle::Oracle,
     processes,
-    project::{Fault, Project, Role, Version},
+    project::{Fault, Keys, Project, Role, Version},
     promise::{Broken, Promise},
     releases::Value,
-    step::Sequence,
+    step::{Action, Sequence},
 };
 use crate::shell::Shell;
 
@@ -87,6 +87,10 @@ impl Site {
     }
 
     fn walk(&mut self, sequence: &Sequence) -> Result<()> {
+        if sequence.steps.first().is_some_and(|step| step.action == Action::Minimal) {
+            self.project.keys = Keys::Minimal;
+        }
+
         Shell::log("## the first deploy")?;
         self.deploy_and_verify()?;
         fs::write(checks::rows_path()?, ROWS)?;

@@ -82,6 +82,8 @@ const RELEASE_PATTERNS_ON_HOSTS: &[(usize, &str)] =
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Parser)]
 #[command(name = "STEP", no_binary_name = true, about = "Join a step and its arguments with `:`")]
 pub(super) enum Action {
+    /// Leave probes, waits and `confirm` to the defaults; as the first step, also in the first deploy
+    Minimal,
     /// Deploy good code
     Deploy,
     /// Deploy good code, and pause after the first node
@@ -223,6 +225,9 @@ impl Sequence {
         }
         let mut random = fastrand::Rng::with_seed(seed);
         let mut steps = Vec::new();
+        if seed.is_multiple_of(2) {
+            steps.push("minimal".parse()?);
+        }
         for _ in 0..length {
             let pattern = random.choice(&patterns).context("there are no patterns")?;
             let mut words = Vec::new();
