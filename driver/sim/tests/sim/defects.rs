@@ -136,13 +136,14 @@ fn defects_of_resources_are_found() {
 }
 
 #[test]
-fn a_gateway_that_closes_at_a_move_is_found() {
-    assert_all_found(&["cluster-undeclared", "ingress-trouble-unreported"], Script::generate(169));
-}
-
-#[test]
 fn defects_of_a_cluster_are_found() {
-    assert_all_found(&["claim-deletion-unreported", "callers-unwritten"], Script::generate(169));
+    let defects = [
+        "cluster-undeclared",
+        "ingress-trouble-unreported",
+        "claim-deletion-unreported",
+        "callers-unwritten",
+    ];
+    assert_all_found(&defects, Script::generate(169));
 }
 
 #[test]

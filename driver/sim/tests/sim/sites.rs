@@ -5,7 +5,7 @@
 use driver_sim::{Script, play};
 use serde_json::{Value, json};
 
-use crate::scripts::{assert_found, crash, script};
+use crate::scripts::{assert_all_found, assert_found, crash, script};
 
 fn site(count: u32, surge: u32, visitors: &Value, steps: &Value) -> Script {
     let group = json!({"provider": "own", "count": count, "surge": surge});
@@ -24,8 +24,8 @@ fn served_node_gets_no_traffic_before_its_port_is_probed() {
 #[test]
 fn broken_release_is_rolled_back_with_or_without_surge_and_across_drivers() {
     let visitors = json!({"per-second": 20, "broken": 1});
-    assert_found("errors-uncounted", site(3, 1, &visitors, &json!([revise(20)])));
-    assert_found("traffic-unjudged", site(3, 1, &visitors, &json!([revise(20)])));
+    let defects = ["errors-uncounted", "traffic-unjudged"];
+    assert_all_found(&defects, site(3, 1, &visitors, &json!([revise(20)])));
     for (count, surge, crash_at) in [(1, 1, 90), (3, 0, 90), (1, 1, 21)] {
         let outcome =
             play(&site(count, surge, &visitors, &json!([revise(20), [crash_at, crash()]])));
@@ -81,9 +81,8 @@ fn no_good_deploy_is_rolled_back_by_background_errors() {
 
 #[test]
 fn finished_release_is_judged_unless_its_database_is_down() {
-    assert_found("judge-for-ignored", Script::generate(41));
-    assert_found("dependency-ignored", Script::generate(41));
-    assert_found("stranger-believed", Script::generate(41));
+    let defects = ["judge-for-ignored", "dependency-ignored", "stranger-believed"];
+    assert_all_found(&defects, Script::generate(41));
 }
 
 #[test]
