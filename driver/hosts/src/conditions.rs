@@ -27,8 +27,13 @@ const FORWARDING_PERIOD: Duration = Duration::from_secs(30);
 pub fn register(event_loop: &mut EventLoop) {
     event_loop.work.register::<Disks>();
     event_loop.work.register::<Forwarding>();
-    event_loop.work.register::<OpenPorts>();
+    register_port_checks(event_loop);
     event_loop.work.register::<CountStandbys>();
+}
+
+/// Registers the part of [`register`] that only asks gateways, which the simulator has.
+pub fn register_port_checks(event_loop: &mut EventLoop) {
+    event_loop.work.register::<OpenPorts>();
 }
 
 fn machines(cx: &Context) -> Vec<Machine> {

@@ -100,6 +100,9 @@ fn simulate_io(driver: &mut EventLoop, shared: &SharedSim, number: usize) {
     if shared.with(|sim| sim.setup().is_some_and(|setup| setup.cluster.is_some())) {
         driver_hosts::supports::register(driver);
     }
+    if shared.with(|sim| sim.setup().is_some_and(|setup| setup.exposed.is_some())) {
+        driver_hosts::conditions::register_port_checks(driver);
+    }
 }
 
 fn backends(
@@ -133,6 +136,7 @@ fn options(shared: &SharedSim) -> Options {
         Ok(Content { shape, providers: in_file.clone(), digest: digest(number), auto })
     };
     let defect = shared.with(|sim| sim.defect);
+    let secrets = shared.with(|sim| sim.setup()?.has_secret.then(|| sim.secret.vault.clone()));
     let only_observes = shared.with(|sim| {
         sim.recovery.awaits_up || (defect == Some(Defect::PolicyStale) && sim.processes.len() > 1)
     });
@@ -143,7 +147,7 @@ fn options(shared: &SharedSim) -> Options {
         providers,
         catalogue,
         base_dir: PathBuf::from("sim"),
-        secrets: executor_secret::Secrets::default(),
+        secrets: secrets.unwrap_or_default(),
         parallelism: if defect == Some(Defect::ParallelismIgnored) { 64 } else { PARALLELISM },
         pace: Duration::ZERO,
         agents: None,

@@ -22,6 +22,7 @@
 //! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+mod blocking;
 mod bugs;
 mod coverage;
 mod driver_process;
@@ -30,6 +31,7 @@ mod invariants;
 mod relocation;
 mod run;
 mod scenario;
+mod signal;
 mod simulation;
 mod supervisor;
 mod world;

@@ -3,6 +3,7 @@
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
+    blocking::Turns,
     coverage::Counts,
     invariants::liveness,
     scenario::{event::Broken, model::Scenario, script::Script},
@@ -36,7 +37,9 @@ pub fn play(script: &Script) -> Outcome {
 
 /// Like [`play`], and also counts how often the precondition of each invariant held.
 pub fn play_counted(script: &Script) -> (Outcome, Counts) {
-    let runtime = tokio::runtime::Builder::new_current_thread()
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let turns = Turns::install(&mut builder);
+    let runtime = builder
         .enable_time()
         .start_paused(true)
         .build()
@@ -52,6 +55,7 @@ pub fn play_counted(script: &Script) -> (Outcome, Counts) {
         shared
     });
     // Drop the runtime first, so that effects of dead drivers cannot add to the trace.
+    drop(turns);
     drop(runtime);
     sim.with(|sim| {
         let outcome = Outcome { trace: std::mem::take(&mut sim.trace), broken: sim.broken.take() };

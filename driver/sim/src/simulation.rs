@@ -31,6 +31,7 @@ use super::{
         model::{CrashPoint, Input},
         script::{Command, Script, Setup},
     },
+    signal::Signal,
     world::{
         attachments::Attachments,
         authority::Certificates,
@@ -39,7 +40,7 @@ use super::{
         machines::Machines,
         recovery::Recovery,
         resources::{Resource, Resources},
-        signal::Signal,
+        secret::Secret,
         standing_orders::Keepers,
     },
 };
@@ -161,6 +162,7 @@ pub(crate) struct Simulation {
     pub(crate) keepers: Keepers,
     pub(crate) site: Site,
     pub(crate) certificates: Certificates,
+    pub(crate) secret: Secret,
     /// The durable content of the journal.
     pub(crate) disk: MemoryStore,
     pub(crate) recovery: Recovery,
@@ -227,6 +229,7 @@ impl SharedSim {
             keepers: Keepers::new(),
             site: Site::default(),
             certificates: Certificates::default(),
+            secret: Secret::new(),
             disk: MemoryStore::new(),
             recovery: Recovery::default(),
             taken_at: 0,

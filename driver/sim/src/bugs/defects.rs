@@ -310,7 +310,23 @@ defects! {
     /// The provider does not report a node's database.
     DatabaseIgnored => "database-kept",
     /// `rollback` deploys the file.
-    RollbackDeploys => "database-blocks-no-repair",
+    RollbackDeploys => "hazard-blocks-no-repair",
+    /// A renamed volume is deployed without a refusal.
+    EmptyDataUnchecked => "harm-needs-its-code",
+    /// `--allow` with any code overrides every check.
+    AllowLiftsAll => "harm-needs-its-code",
+    /// A hazard is reported only after the change has been applied.
+    RefusedTooLate => "refusal-changes-nothing",
+    /// Every group behind a service surges.
+    ServiceSurges => "only-web-surges",
+    /// `up` does not compare the secrets of the nodes with their present values.
+    SecretsUncompared => "secrets-current",
+    /// The open port of a node is taken to be behind a firewall.
+    FirewallAssumed => "exposed-node-stops",
+    /// A request gets only the ten seconds of a stream to drain.
+    RequestsCut => "requests-finish",
+    /// A provider does not say how much memory a GPU has, so that none counts as full.
+    GpuSizeUnreported => "full-gpu-unused",
     /// `history` says that each rollback has returned to the first release.
     NumberMisreported => "numbers-are-true",
     /// A provider does not report that a new workload has crashed.

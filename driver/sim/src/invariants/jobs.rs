@@ -31,6 +31,8 @@ type Workload = (Uuid, Option<u64>);
 
 #[derive(Default)]
 pub(crate) struct Training {
+    /// Since when another program fills the GPU of `strict`, if one does.
+    pub(crate) gpu_taken_at: Option<u64>,
     pub(crate) gpus: Gpus,
     /// The attempts that have written since their outputs were last fetched.
     pub(crate) unfetched: BTreeSet<Uuid>,
@@ -64,7 +66,13 @@ impl Training {
     }
 }
 
-pub(super) const INVARIANTS: [Invariant; 7] = [
+pub(super) const INVARIANTS: [Invariant; 8] = [
+    invariant(
+        "full-gpu-unused",
+        "jobs",
+        "a job gets no GPU whose memory another program has filled",
+        full_gpu_unused,
+    ),
     invariant(
         "own-failure-final",
         "jobs",
@@ -201,8 +209,26 @@ fn trials_take_turns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     Ok(())
 }
 
+fn full_gpu_unused(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    /// The age of a reading that a stalled driver may still act on, in milliseconds.
+    const READING_AGE_MAX: u64 = 60_000;
+
+    let Some(since) = sim.truth.training.gpu_taken_at else { return Ok(()) };
+    let is_known = since == 0 || sim.now() > since + READING_AGE_MAX;
+    super::commits::each(event, |slot, before, after| {
+        let Some(node) = after.filter(|node| node.spec.shape.gpus.is_some()) else { return Ok(()) };
+        sim.coverage.count_if(is_known);
+
+        let has_gpu = |node: &NodeRecord| !node.spec.assigned_gpus().is_empty();
+        let had_gpu = before.and_then(|old| old.of_attempt(node.attempt)).is_some_and(has_gpu);
+        unless(is_known && has_gpu(node) && !had_gpu, || {
+            format!("{slot} gets a GPU that has been full since {since}")
+        })
+    })
+}
+
 /// True for the job `train`, and for any other that has got the default outputs of a rented machine.
-pub(super) fn has_outputs(sim: &Simulation, slot: &LogicalNodeId) -> bool {
+fn has_outputs(sim: &Simulation, slot: &LogicalNodeId) -> bool {
     slot.group.as_str() == TRAIN
         || sim.disk.record(slot).is_some_and(|record| record.outputs().is_some())
 }

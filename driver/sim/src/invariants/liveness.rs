@@ -136,6 +136,7 @@ fn heal(sim: &mut Simulation) {
     sim.machines.failing_until.clear();
     sim.site.cut_off_until.clear();
     sim.certificates.refusing_until = 0;
+    sim.truth.training.gpu_taken_at = None;
     sim.crash_at = None;
     sim.takeover = None;
     sim.slow_write = None;

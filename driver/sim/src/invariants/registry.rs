@@ -505,6 +505,8 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::deploys::saves::INVARIANTS,
     &super::deploys::numbers::INVARIANTS,
     &super::deploys::databases::INVARIANTS,
+    &super::deploys::defaults::INVARIANTS,
+    &super::deploys::refusals::INVARIANTS,
     &super::handovers::INVARIANTS,
     &super::outages::standing_orders::INVARIANTS,
     &super::outages::healing::INVARIANTS,

@@ -32,7 +32,7 @@ use crate::{
 /// The time for which one dollar rents one lease, in milliseconds.
 const LEASE_MS_PER_DOLLAR: u64 = 100_000;
 /// The failed readiness probes in a row that make a node unready.
-const READINESS_FAILURES: u32 = 2;
+pub(crate) const READINESS_FAILURES: u32 = 2;
 
 /// The life of one attempt, from the first request for its lease. Times are simulated milliseconds.
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
@@ -43,7 +43,9 @@ pub(crate) struct Life {
     pub(crate) requested_at: u64,
     /// True once a workload was really started.
     pub(crate) has_run: bool,
-    /// When that first happened.
+    /// The version of the secret that its workload was last started with.
+    pub(crate) secret: u32,
+    /// When it was first started.
     pub(crate) started_at: Option<u64>,
     /// True once a readiness probe has really passed.
     pub(crate) has_passed: bool,
@@ -101,6 +103,7 @@ pub(crate) struct Truth {
     pub(crate) replaced: BTreeMap<u64, ClusterShape>,
     pub(crate) training: super::jobs::Training,
     pub(crate) oracle: super::deploys::oracle::Oracle,
+    pub(crate) refusals: super::deploys::refusals::Refusals,
     /// When each group got its first lease since it last had a count of zero.
     pub(crate) first_lease: BTreeMap<GroupId, u64>,
     /// When the count, the revision or the power of each group last changed.
@@ -186,6 +189,7 @@ impl Truth {
             revision: request.revision,
             requested_at: now,
             has_run: false,
+            secret: 0,
             started_at: None,
             has_passed: false,
             was_troubled: false,
@@ -256,7 +260,9 @@ pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
     let is_faked = sim.defect == Some(Defect::StartFaked) && call.provider == RENTED;
     if call.kind == CommandKind::StartBootstrap && !is_faked {
         let now = sim.now();
+        let secret = sim.secret.version;
         sim.truth.update(call.attempt.uuid, |life| {
+            life.secret = secret;
             life.started_at.get_or_insert(now);
             (life.has_run, life.failures, life.unready) = (true, (call.process, 0), None);
         });
@@ -316,6 +322,7 @@ pub(crate) fn cut_off(sim: &mut Simulation, host: &str) {
 
 /// Records that an operator has sent a command. It may take effect from now on.
 pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
+    sim.truth.refusals.note_sent(command);
     if let Command::Drain(host) | Command::Forget(host) = command {
         sim.truth.ever_drained.insert(host.clone());
     } else if let Command::Plain(Input::Resume(group)) | Command::Override(Input::Resume(group)) =
@@ -336,6 +343,7 @@ pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
     } else if *command == Command::Up {
         let stuck = sim.disk.records().filter(|record| record.is_stuck());
         sim.truth.stuck_at_up = stuck.map(|record| record.attempt.uuid).collect();
+        sim.secret.sent = sim.secret.version;
     } else if let Command::Uncordon(host) = command {
         sim.truth.reopened = sim.truth.closed.remove_entry(host);
     } else if let Command::Cordon(host) = command {
@@ -362,6 +370,9 @@ pub(crate) fn commands_of<'a>(
 
 /// Records that the command in progress was confirmed.
 pub(crate) fn confirmed(sim: &mut Simulation) {
+    if sim.requests.front() == Some(&Command::Up) {
+        sim.secret.deployed = sim.secret.sent;
+    }
     if let Some(command @ (Command::Cordon(host) | Command::Drain(host))) = sim.requests.front() {
         sim.truth.closed.insert(host.clone(), matches!(command, Command::Drain(_)));
     }
@@ -389,6 +400,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     super::handovers::wrote(sim, written);
     super::deploys::proof::wrote(sim, written);
     super::deploys::oracle::wrote(sim, written);
+    super::deploys::refusals::wrote(sim, written);
     super::jobs::note_finished(sim);
     super::outages::problems::count_reports(sim, written);
     fired(sim, written);

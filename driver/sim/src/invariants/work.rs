@@ -218,7 +218,8 @@ fn gateways_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
     let cluster = driver.controller().cluster();
     let shape = driver.controller().shape();
-    let service = if shape.origin().down { None } else { shape.services().next() };
+    let site = shape.services().find(|(_, service)| service.http.is_some());
+    let service = if shape.origin().down { None } else { site };
     let Some((_, service)) = service else {
         let is_left = !sim.site.gateways.is_empty() || !sim.site.recorded.is_empty();
         return unless(is_left, || "a gateway keeps the table of a run that is down".to_owned());

@@ -16,13 +16,16 @@ use crate::world::{
 
 impl Script {
     /// Generates the script for a seed. Odd seeds take turns between a plot and just their scenario,
-    /// and a few are a series of releases.
+    /// and a few are a series of releases or a plot for a minimal file.
     pub fn generate(seed: u64) -> Self {
         if seed % 4 == 1 {
             return super::plots::generate(seed);
         }
         if seed % 128 == 31 {
             return super::plots::stray_database(seed);
+        }
+        if seed % 32 == 23 {
+            return super::minimal::generate(seed);
         }
         if seed % 16 == 3 {
             return super::releases::series(seed);
@@ -76,6 +79,7 @@ impl Script {
         let rng = &mut Rng::new(seed, "commands");
         super::releases::add(&script.scenario, &mut script.actions, rng);
         script.actions.sort_by_key(|(at, _)| *at);
+        super::minimal::strip(&mut setup, &script.scenario.groups, &mut Rng::new(seed, "minimal"));
         Self { setup: Some(setup), ..script }
     }
 }

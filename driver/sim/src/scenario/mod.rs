@@ -4,6 +4,7 @@ mod configured;
 pub(crate) mod event;
 pub(crate) mod fleet;
 pub(crate) mod generate;
+mod minimal;
 pub(crate) mod model;
 mod plots;
 mod releases;

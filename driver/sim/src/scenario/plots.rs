@@ -32,8 +32,8 @@ const PLOTS: &[fn(&mut Plot)] = &[
     atomic_release,
 ];
 
-const DB: &str = "db";
-const WEB: &str = "web";
+pub(super) const DB: &str = "db";
+pub(super) const WEB: &str = "web";
 const UNFIT: &str = HOSTS[2].0;
 
 /// Every fourth seed has a plot, and those seeds take the plots in turn.
@@ -61,7 +61,7 @@ pub(super) fn stray_database(seed: u64) -> Script {
     })
 }
 
-fn with_plot(seed: u64, write: fn(&mut Plot)) -> Script {
+pub(super) fn with_plot(seed: u64, write: fn(&mut Plot)) -> Script {
     let scenario = Scenario { seed, bug: None, groups: Vec::new(), inputs: Vec::new() };
     let mut plot = Plot {
         script: scenario.into(),
@@ -83,21 +83,21 @@ fn with_plot(seed: u64, write: fn(&mut Plot)) -> Script {
     Script { setup: Some(setup), ..script }
 }
 
-struct Plot {
+pub(super) struct Plot {
     script: Script,
-    setup: Setup,
-    rng: Rng,
+    pub(super) setup: Setup,
+    pub(super) rng: Rng,
     /// The time of the next event, in milliseconds.
     now: u64,
 }
 
 impl Plot {
-    fn add_group(&mut self, group: Group) {
+    pub(super) fn add_group(&mut self, group: Group) {
         self.script.scenario.groups.push(group);
     }
 
     /// A service of one or two nodes.
-    fn service(&mut self, name: &str, provider: &str) -> Group {
+    pub(super) fn service(&mut self, name: &str, provider: &str) -> Group {
         Group {
             name: name.to_owned(),
             count: small(self.rng.between(1, 2)),
@@ -109,30 +109,30 @@ impl Plot {
         }
     }
 
-    fn wait(&mut self, seconds: Range<u64>) -> &mut Self {
+    pub(super) fn wait(&mut self, seconds: Range<u64>) -> &mut Self {
         self.now += self.rng.between(seconds.start * 1_000, seconds.end * 1_000);
         self
     }
 
-    fn input(&mut self, input: Input) {
+    pub(super) fn input(&mut self, input: Input) {
         self.script.scenario.inputs.push(Timed { at: self.now, input });
     }
 
-    fn act(&mut self, action: Action) {
+    pub(super) fn act(&mut self, action: Action) {
         self.script.actions.push((self.now, action));
     }
 
-    fn command(&mut self, command: Command) {
+    pub(super) fn command(&mut self, command: Command) {
         self.act(Action::Command(command));
     }
 
-    fn deploy(&mut self, groups: &[&str], revision: u32) {
+    pub(super) fn deploy(&mut self, groups: &[&str], revision: u32) {
         for group in groups {
             self.input(Input::Revise((*group).to_owned(), revision));
         }
     }
 
-    fn exit(&mut self, slot: &str, code: i32) {
+    pub(super) fn exit(&mut self, slot: &str, code: i32) {
         self.input(Input::Exit(slot.to_owned(), code));
     }
 

@@ -3,7 +3,10 @@
 //! The text is that of the scenario, followed by a line for the setup, the defect, each action
 //! and each expectation.
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::{
+    hazard::{Allowed, Hazard},
+    id::LogicalNodeId,
+};
 use serde::{Deserialize, Serialize};
 
 use super::model::{Input, Scenario, ScenarioError, line};
@@ -28,6 +31,14 @@ pub struct Script {
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[expect(clippy::struct_excessive_bools, reason = "each turns on an independent feature")]
 pub struct Setup {
+    /// True if no group sets `stable`, `max_surge` or `attempts`, so that the defaults decide.
+    pub minimal: bool,
+    /// A group behind a service that has no domains.
+    pub served: Option<String>,
+    /// True if every service reads a secret. Nothing may make its nodes fail.
+    pub has_secret: bool,
+    /// A job that needs the only GPU of its provider.
+    pub gpu_job: Option<String>,
     /// Declares the provider `own`, whose hosts each have room for this many nodes.
     pub host_nodes: Option<u32>,
     /// In seconds.
@@ -72,6 +83,10 @@ pub struct Setup {
     pub site: Option<String>,
     /// A group at `/static` of the site. Its name must sort after that of the site.
     pub assets: Option<String>,
+    /// Gives the site a login. Other machines can reach the nodes of this revision without it.
+    pub exposed: Option<u32>,
+    /// The length of the last request that each node of the site gets, in seconds.
+    pub slow_request: Option<u64>,
     /// The requests to the site.
     pub visitors: Option<Visitors>,
     /// True if the volume of `writer` is backed up in the scenario's first minutes.
@@ -198,6 +213,15 @@ pub enum Action {
     MachinesFail(MachineCall, u64),
     /// A group gets this revision in the file, or is left out. A running driver does not notice that.
     Edit(String, Option<u32>),
+    /// The writer gets these hazards in the file: `empty-data` renames its volume, and
+    /// `unknown-placeholder` misspells one. A running driver does not notice that.
+    Flaws(Vec<Hazard>),
+    /// Each later `up` has this `--allow`.
+    Allow(Allowed),
+    /// The secret of the services gets another value.
+    RotateSecret,
+    /// Whether another program fills the GPU from now on.
+    GpuTaken(bool),
     /// An operator gives a command.
     Command(Command),
 }

@@ -15,6 +15,7 @@ use executor_plugin::{
 use reconciler_core::{
     cost::Money,
     desired::{ClusterShape, GateCondition, GroupKind, NodeSpec, Policy, Probe, ProbeCheck},
+    hazard::Hazard,
     id::ProviderName,
     ownership::Capacity,
 };
@@ -30,6 +31,7 @@ use crate::{
     bugs::defects::Defect,
     invariants::autoscale,
     invariants::deploys::oracle::Content,
+    invariants::truth::READINESS_FAILURES,
     scenario::{
         fleet::{PARALLELISM, RUN, START_TIME_MS},
         model::Group,
@@ -59,6 +61,9 @@ pub(crate) fn has_wrong_probe(policy: &Policy) -> bool {
     policy.probes.readiness.as_ref().is_some_and(|probe| probe.check == wrong)
 }
 
+/// The placeholder `{data}`, with a typing error.
+pub(crate) const MISSPELT: &str = "{dta}";
+
 /// The variable of `env set`.
 pub(crate) const VARIABLE: &str = "MODE";
 
@@ -72,6 +77,8 @@ pub(crate) struct ConfigFile {
     /// The run's value of [`VARIABLE`].
     pub(crate) variable: Option<u32>,
     pub(crate) has_wrong_probe: bool,
+    /// The hazards in the keys of the writer.
+    pub(crate) flaws: Vec<Hazard>,
     pub(crate) registry: ProviderRegistry,
     /// The providers of the first valid content. No edit changes them.
     pub(crate) providers: BTreeMap<ProviderName, ProviderDecl>,
@@ -114,6 +121,7 @@ impl ConfigFile {
             absent: BTreeSet::new(),
             variable: None,
             has_wrong_probe: false,
+            flaws: Vec::new(),
             registry: ProviderRegistry::new(["strict", RENTED, OWN].map(factory)),
             providers: BTreeMap::new(),
             defect,
@@ -197,7 +205,8 @@ impl ConfigFile {
 
             if self.defect != Some(Defect::PortUnprobed) {
                 let check = ProbeCheck::Exec { argv: vec!["connect".to_owned()] };
-                probes.readiness = Some(Arc::new(Probe::new(check)));
+                let probe = Probe { failures: READINESS_FAILURES, ..Probe::new(check) };
+                probes.readiness = Some(Arc::new(probe));
             }
             shape = shape.with_own(&group.group, &probes, &group.policy.hooks);
         }
@@ -246,6 +255,7 @@ impl ConfigFile {
         lines.extend(
             self.setup.site.as_deref().map(|site| super::gateways::tables(site, &self.edits())),
         );
+        lines.extend(self.setup.served.as_ref().map(|group| format!("[service.{group}]")));
         if let Some(group) = &self.setup.assets
             && self.defect != Some(Defect::NeighbourIgnored)
         {
@@ -265,32 +275,63 @@ impl ConfigFile {
             (None, Some((_, RETIRING))) if self.setup.cluster.is_some() => {
                 Edits { service: "ingress.gateway = false".to_owned(), ..Edits::default() }
             }
-            _ => Edits::default(),
+            _ => self.site_keys(),
         }
     }
 
-    fn group_text(&self, group: &Group, revision: u32) -> String {
-        let (Group { name, count, provider, surge, .. }, setup) = (group, &self.setup);
-        let kind = if group.kind == GroupKind::Job { "job" } else { "service" };
-        let size =
-            if name == TRAIN { training::size(setup, *count) } else { format!("count = {count}") };
-        let mut text = format!(
-            "[group.{name}]\n{size}\nkind = '{kind}'\n\
-             boot.command = ['serve', '--revision={revision}']\n\
-             policy.stable = '5s'\npolicy.update.max_surge = {surge}\n"
-        );
+    /// The keys of a site that has the same ones at every revision.
+    fn site_keys(&self) -> Edits {
+        let mut keys = Edits::default();
+        if self.setup.exposed.is_some() {
+            keys.service.push_str("basic_auth = 'env:LOGIN'\n");
+        }
+        if self.defect == Some(Defect::RequestsCut) {
+            keys.service.push_str("drain = '10s'");
+        }
+        if self.defect == Some(Defect::FirewallAssumed) {
+            keys.ingress.push_str("firewall = true");
+        }
+        keys
+    }
+
+    /// The keys for the restarts and updates of a group. A minimal file leaves those to the defaults.
+    fn policy_text(&self, Group { name, surge, .. }: &Group) -> String {
+        let setup = &self.setup;
+        let mut text = String::new();
         let mut add = |line: &str| writeln!(text, "{line}").unwrap_or_default();
+
+        if !setup.minimal {
+            add(&format!("policy.stable = '5s'\npolicy.update.max_surge = {surge}"));
+        } else if self.defect == Some(Defect::ServiceSurges) && setup.served.as_ref() == Some(name)
+        {
+            add("policy.update.max_surge = 1\npolicy.update.max_unavailable = 0");
+        }
+
         match setup.schedule.filter(|_| name == CRON) {
             Some(schedule) => add(&schedule_text(schedule)),
             // With a limit, a cluster would not be given the probes.
             None if setup.cluster.is_some() && setup.site.is_none() && !setup.bare_pods => {}
-            None if name == TRAIN && setup.minimal_job => {
+            None if setup.minimal || (name == TRAIN && setup.minimal_job) => {
                 if self.defect == Some(Defect::JobRetried) {
                     add("policy.restart.attempts = 5");
                 }
             }
             None => add("policy.restart.attempts = 4"),
         }
+        text
+    }
+
+    fn group_text(&self, group: &Group, revision: u32) -> String {
+        let (Group { name, count, provider, .. }, setup) = (group, &self.setup);
+        let kind = if group.kind == GroupKind::Job { "job" } else { "service" };
+        let size =
+            if name == TRAIN { training::size(setup, *count) } else { format!("count = {count}") };
+        let mut text = format!(
+            "[group.{name}]\n{size}\nkind = '{kind}'\n\
+             boot.command = ['serve', '--revision={revision}']\n{}",
+            self.policy_text(group)
+        );
+        let mut add = |line: &str| writeln!(text, "{line}").unwrap_or_default();
         let canary = setup.canary.as_ref().filter(|_| self.defect != Some(Defect::CanaryIgnored));
         if let Some((_, nodes)) = canary.filter(|(of, _)| of == name) {
             add(&format!("policy.update.canary = {nodes}"));
@@ -327,8 +368,14 @@ impl ConfigFile {
         } else if setup.site.as_ref() == Some(name) {
             add("boot.ports.http = 'auto'");
             add(&self.edits().group);
-        } else if setup.assets.as_ref() == Some(name) {
+        } else if [&setup.assets, &setup.served].iter().any(|other| other.as_ref() == Some(name)) {
             add("boot.ports.http = 'auto'");
+        }
+        if setup.has_secret && group.kind == GroupKind::Service {
+            add(&format!("boot.secret_env.KEY = '{}'", super::secret::REFERENCE));
+        }
+        if setup.gpu_job.as_ref() == Some(name) {
+            add("shape.gpus = 1");
         }
         if let Some(site) = &setup.site
             && setup.caller.as_ref() == Some(name)
@@ -372,10 +419,16 @@ impl ConfigFile {
         if self.defect == Some(Defect::GraceShortened) {
             add("boot.stop_grace = '10s'");
         }
-        let is_shared = self.defect == Some(Defect::AccessIgnored);
-        let mount = if self.defect == Some(Defect::WriterUnlisted) { "data:ro" } else { "data" };
-        add(&format!("boot.volumes = ['{mount}']\n[volume.data]"));
-        add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
+        if self.flaws.contains(&Hazard::UnknownPlaceholder) {
+            add(&format!("boot.env.FOLDER = '{MISSPELT}'"));
+        }
+
+        let volume = if self.flaws.contains(&Hazard::EmptyData) { "renamed" } else { "data" };
+        let mode = if self.defect == Some(Defect::WriterUnlisted) { ":ro" } else { "" };
+        add(&format!("boot.volumes = ['{volume}{mode}']\n[volume.{volume}]"));
+        if self.defect == Some(Defect::AccessIgnored) {
+            add("access = 'shared'");
+        }
         if provider == OWN {
             add(&format!("host = '{}'", super::volume_moves::FIRST_HOST));
         }

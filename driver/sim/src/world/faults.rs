@@ -160,6 +160,10 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         Action::WrongProbe(is_wrong) => {
             sim.edit_config(|config| config.has_wrong_probe = *is_wrong);
         }
+        Action::Flaws(flaws) => sim.edit_config(|config| config.flaws.clone_from(flaws)),
+        Action::Allow(allowed) => sim.truth.refusals.allowed = *allowed,
+        Action::RotateSecret => sim.secret.rotate(),
+        Action::GpuTaken(is_taken) => sim.truth.training.gpu_taken_at = is_taken.then(|| sim.now()),
         Action::Command(command) => return sim.command(command.clone()),
     }
     sim.record_activity();

@@ -2,7 +2,7 @@
 //!
 //! A gateway keeps its entry while no driver runs, and refuses an older driver, as the real one does.
 
-use std::{collections::BTreeMap, io, net::SocketAddr};
+use std::{collections::BTreeMap, io, net::SocketAddr, time::Duration};
 
 use driver_gateway::{Addresses, LoginError, Storage};
 use driver_work::Task;
@@ -23,11 +23,22 @@ use super::{
     visitors::{self, Traffic},
     work::{Effect, Worker},
 };
-use crate::{Defect, simulation::Simulation};
+use crate::{
+    Defect,
+    invariants::{
+        deploys::oracle::Content,
+        truth::{Life, healthy},
+    },
+    simulation::Simulation,
+};
 
 /// The hosts that serve the domain.
 pub(crate) const INGRESS: [&str; 2] = ["a", "b"];
 pub(crate) const DOMAIN: &str = "site.test";
+
+/// The port of a node that listens only on the loopback, and of one that other machines reach.
+const PRIVATE_PORT: u16 = 80;
+const OPEN_PORT: u16 = 81;
 
 #[derive(Default)]
 pub(crate) struct Site {
@@ -41,6 +52,8 @@ pub(crate) struct Site {
     /// Since when every host that was asked has reached the gateway of this one.
     pub(crate) witnessed_since: BTreeMap<String, u64>,
     pub(crate) traffic: Traffic,
+    /// When the last request to each node that was drained ends, if it is a slow one.
+    pub(crate) slow_requests: BTreeMap<Uuid, u64>,
     status: GatewayStatus,
 }
 
@@ -70,6 +83,37 @@ pub(crate) fn tables(group: &str, edits: &super::edits::Edits) -> String {
         "[ingress]\nhosts = {INGRESS:?}\n{}\n[service.{group}]\ndomains = ['{DOMAIN}']\n{}\n{}",
         edits.ingress, edits.service, edits.tables
     )
+}
+
+/// True if the node listens on every interface.
+pub(crate) fn is_exposed(sim: &Simulation, life: &Life) -> bool {
+    let exposed = sim.setup().and_then(|setup| setup.exposed);
+    exposed.is_some() && Content::of(&life.spec).code == exposed
+}
+
+pub(crate) fn port_of(sim: &Simulation, attempt: Uuid) -> u16 {
+    let life = sim.truth.lives.get(&attempt);
+    if life.is_some_and(|life| is_exposed(sim, life)) { OPEN_PORT } else { PRIVATE_PORT }
+}
+
+/// Tells a driver that the exposed nodes on `host` are, which is a reason to fail them.
+fn report_open_port(sim: &mut Simulation, host: &str) -> Reply {
+    let there = sim.resources.leases.values().filter(|lease| lease.host() == Some(host));
+    let attempts = there.map(|lease| lease.attempt);
+    let exposed: Vec<_> = attempts.filter(|attempt| port_of(sim, *attempt) == OPEN_PORT).collect();
+    sim.history.causes.extend(exposed);
+    Reply::Done
+}
+
+/// The time for which a drain waits for the request that a node got just before it left the table.
+fn drain_time(sim: &mut Simulation, request: &Request) -> Option<Duration> {
+    let Request::Drain { attempt, limits, .. } = request else { return None };
+    let seconds = sim.setup()?.slow_request?;
+    healthy(sim, *attempt)?;
+
+    let now = sim.now();
+    let ends_at = sim.site.slow_requests.entry(*attempt).or_insert(now + seconds * 1_000);
+    Some(Duration::from_millis(ends_at.saturating_sub(now)).min(limits.longest()))
 }
 
 /// Makes the gateway of `host` start again without its entry, as after a power cut.
@@ -122,6 +166,8 @@ fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
             known.map_or(Reply::Absent, |known| known.report(&sim.site.traffic, host))
         }
         Request::Drain { .. } => Reply::Drained(0),
+        Request::IsOpen(OPEN_PORT) => report_open_port(sim, host),
+        Request::Dial(address) if address.ends_with(&format!(":{OPEN_PORT}")) => Reply::Done,
         Request::Dial(address) => {
             let other = address.split(':').next().unwrap_or_default();
             let is_serving =
@@ -150,6 +196,11 @@ impl Gateways for Worker {
     fn ask<'a>(&'a self, host: &'a str, _run: Uuid, request: String) -> Outcome<'a, String> {
         Box::pin(async move {
             self.delay(host, 100).await;
+            let request = serde_json::from_str(&request).expect("the driver sends a request");
+            if let Some(time) = self.shared.with(|sim| drain_time(sim, &request)) {
+                tokio::time::sleep(time).await;
+            }
+
             self.shared.with(|sim| {
                 let now = sim.now();
                 let is_cut_off = sim.site.cut_off_until.get(host).is_some_and(|until| now < *until);
@@ -161,7 +212,6 @@ impl Gateways for Worker {
                 }
                 troubled.and_modify(|until| *until = now.min(*until));
                 sim.site.witnessed_since.remove(host);
-                let request = serde_json::from_str(&request).expect("the driver sends a request");
                 let reply = answer(sim, host, request);
                 if let Reply::Report(_) = reply {
                     visitors::report(sim, host, self.process);

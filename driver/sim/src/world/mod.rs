@@ -16,7 +16,7 @@ pub(crate) mod operator;
 pub(crate) mod provider;
 pub(crate) mod recovery;
 pub(crate) mod resources;
-pub(crate) mod signal;
+pub(crate) mod secret;
 pub(crate) mod standing_orders;
 pub(crate) mod store;
 pub(crate) mod training;

@@ -13,6 +13,7 @@ use driver_protocol::{
 };
 use reconciler_core::{
     desired::GroupKind,
+    hazard::Hazard,
     id::{GroupId, PlanHash},
     plan::DeleteVolumes,
     release::{BootEdit, VariablesEdit},
@@ -121,6 +122,9 @@ impl Operator {
             Pending::Change(mut reply) => match reply.try_recv() {
                 Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Change(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
+                Ok(Ok(_)) if self.shared.with(|sim| sim.defect == Some(Defect::RefusedTooLate)) => {
+                    self.refused(&Refusal::hazard(Hazard::EmptyData, "too late", Vec::new(), ""));
+                }
                 Ok(Ok(accepted)) => {
                     self.shared.with(|sim| {
                         sim.history.promised = sim.history.promised.max(accepted.generation);

@@ -58,6 +58,7 @@ pub(crate) struct SimProvider {
     handler: SimHandler,
     is_cluster: bool,
     has_databases: bool,
+    has_gpu: bool,
     worker: Worker,
     /// Set for the provider that has hosts.
     hosts: Option<SimHosts>,
@@ -85,7 +86,10 @@ pub(crate) fn capabilities(name: &'static str) -> Capabilities {
 impl SimProvider {
     pub(crate) fn new(shared: SharedSim, process: usize, name: &'static str) -> Self {
         let (images, defect) = shared.with(|sim| (sim.config.is_some(), sim.defect));
-        let capabilities = Capabilities { images, ..capabilities(name) };
+        let secrets = shared.with(|sim| sim.setup().is_some_and(|setup| setup.has_secret));
+        let has_gpu = shared.with(|sim| sim.setup().is_some_and(|setup| setup.gpu_job.is_some()));
+        let capabilities =
+            Capabilities { images, secrets, resources: has_gpu, ..capabilities(name) };
         let handler = SimHandler { shared: shared.clone(), process };
         let hosts = (name == OWN).then(|| SimHosts {
             shared: shared.clone(),
@@ -107,6 +111,7 @@ impl SimProvider {
             handler,
             is_cluster,
             has_databases,
+            has_gpu,
             worker,
             hosts,
             machines,
@@ -311,6 +316,7 @@ impl Provider for SimProvider {
             gateways: hosts.and(Some(&self.worker)),
             prepare: Some(&self.worker),
             warnings: self.has_databases.then_some(&self.worker),
+            gpus: self.has_gpu.then_some(&self.worker),
             services: self.is_cluster.then_some(&self.handler),
             ..Abilities::default()
         }
@@ -341,17 +347,18 @@ impl Provider for SimProvider {
         lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         let kind = CommandKind::LookupEndpoint;
+        let port = self.shared.with(|sim| super::gateways::port_of(sim, ctx.attempt.uuid));
         Box::pin(self.effect(
             ctx,
             kind,
             Target::Lease(lease),
             || None,
-            |resources, context| {
+            move |resources, context| {
                 let resource = resources.leases.get(lease.id.as_str());
                 match resource
                     .filter(|resource| resource.visible_at <= context.now && !resource.is_stopped)
                 {
-                    Some(_) => Ok(Some(endpoint())),
+                    Some(_) => Ok(Some(endpoint(port))),
                     None if resources.leases.contains_key(lease.id.as_str()) => Ok(None),
                     None => Err(refusal(FailureClass::NotFound)),
                 }

@@ -7,6 +7,7 @@ use driver_event_loop::EventLoop;
 use reconciler_core::{
     desired::ClusterShape,
     effect::CommandKind,
+    hazard::{Allowed, Hazard},
     id::{RevisionDigest, Uuid},
 };
 
@@ -116,8 +117,22 @@ pub(crate) fn as_sent(sim: &Simulation, shape: &ClusterShape) -> ClusterShape {
     let mut origin = shape.origin().clone();
     origin.options.adopts =
         sim.recovery.awaits_up && sim.defect != Some(Defect::SurvivorsNotAdopted);
-    origin.options.keeps_release = sim.defect == Some(Defect::RetrySkipped);
+    origin.options.keeps_release =
+        matches!(sim.defect, Some(Defect::RetrySkipped | Defect::SecretsUncompared));
+    origin.options.release.allowed = allowed(sim);
     shape.with_origin(origin)
+}
+
+/// The hazards that the driver takes as allowed.
+fn allowed(sim: &Simulation) -> Allowed {
+    let asked = sim.truth.refusals.allowed;
+    let is_blanket = sim.defect == Some(Defect::AllowLiftsAll) && asked != Allowed::NONE;
+    if is_blanket || sim.defect == Some(Defect::RefusedTooLate) {
+        return Hazard::ALL.into_iter().collect();
+    }
+
+    let unchecked = (sim.defect == Some(Defect::EmptyDataUnchecked)).then_some(Hazard::EmptyData);
+    asked.hazards().chain(unchecked).collect()
 }
 
 /// Tells a driver which code it lacks, if that has changed.

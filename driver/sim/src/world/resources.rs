@@ -12,8 +12,11 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::{config::RENTED, signal::Signal};
-use crate::scenario::model::{EffectFault, ListingFault};
+use super::config::RENTED;
+use crate::{
+    scenario::model::{EffectFault, ListingFault},
+    signal::Signal,
+};
 
 /// A probe fault of a slot's workloads.
 #[derive(Clone, Copy, Debug)]
@@ -222,8 +225,8 @@ pub(crate) fn session_of(handle: &ProviderMetadata) -> u64 {
 }
 
 /// The endpoint of every simulated node.
-pub(crate) fn endpoint() -> Endpoint {
-    Endpoint { host: "sim".into(), ports: std::sync::Arc::new([("http".to_owned(), 80)].into()) }
+pub(crate) fn endpoint(port: u16) -> Endpoint {
+    Endpoint { host: "sim".into(), ports: std::sync::Arc::new([("http".to_owned(), port)].into()) }
 }
 
 /// A failure that claims to be definite.

@@ -1,4 +1,4 @@
-//! The job that starts together and has outputs: its keys, and the transfers of its outputs.
+//! The job that starts together and has outputs: its keys, its GPUs, and the transfers of its outputs.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,9 +6,12 @@ use driver_jobs::{
     idle_gpus::GpuReader,
     transfer::{Transfer, TransferError, Transport},
 };
+use executor_plugin::BoxFuture;
 use reconciler_core::{
     desired::GroupKind,
+    id::Uuid,
     job::{Chore, JobChange},
+    observed::{DeviceMemory, GpuMemory, GpuSurvey, GpuSurveys},
 };
 
 use super::{
@@ -94,6 +97,25 @@ pub(crate) fn gpu_reader(worker: Worker) -> GpuReader {
             }
         })
     })
+}
+
+/// The provider has one GPU.
+impl executor_plugin::Gpus for Worker {
+    fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
+        Box::pin(async move {
+            self.delay("survey", 300).await;
+            [(None, GpuSurvey::Found(vec![0]))].into()
+        })
+    }
+
+    fn memory(&self, _run: Uuid) -> BoxFuture<'_, GpuMemory> {
+        let device = self.shared.with(|sim| DeviceMemory {
+            used_mib: if sim.truth.training.gpu_taken_at.is_some() { 20_000 } else { 3 },
+            total_mib: (sim.defect != Some(Defect::GpuSizeUnreported)).then_some(24_000),
+            is_listed: false,
+        });
+        Box::pin(std::future::ready([(None, [(0, device)].into())].into()))
+    }
 }
 
 pub(crate) fn transport(worker: Worker) -> Transport {

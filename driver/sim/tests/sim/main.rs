@@ -2,6 +2,7 @@
 
 mod bugs;
 mod data_tasks;
+mod defaults;
 mod defects;
 mod deploys;
 mod handover;

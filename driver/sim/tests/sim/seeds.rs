@@ -15,11 +15,11 @@ use reconciler_core::desired::{GateCondition, GroupKind};
 
 /// Of the seeds 0 to 255, quick ones that together reach every precondition and situation several
 /// times. `cargo xtask sim --fixed` runs all 256, and lists those that reach the rare preconditions.
-const FIXED: [u64; 69] = [
-    5, 9, 10, 13, 21, 22, 29, 31, 33, 37, 38, 41, 44, 45, 49, 54, 57, 69, 73, 77, 80, 88, 89, 90,
-    93, 94, 104, 109, 112, 118, 130, 133, 134, 135, 136, 137, 138, 143, 145, 149, 155, 161, 164,
-    165, 169, 171, 174, 175, 176, 180, 185, 187, 193, 198, 199, 200, 201, 208, 210, 211, 217, 219,
-    232, 234, 235, 251, 253, 254, 255,
+const FIXED: [u64; 73] = [
+    5, 9, 10, 13, 21, 22, 29, 31, 33, 37, 38, 41, 44, 45, 49, 54, 55, 57, 69, 73, 77, 80, 88, 89,
+    90, 93, 94, 104, 109, 112, 118, 119, 130, 133, 134, 135, 136, 137, 138, 143, 145, 149, 151,
+    155, 161, 164, 165, 169, 171, 174, 175, 176, 180, 185, 187, 193, 198, 199, 200, 201, 208, 210,
+    211, 215, 217, 219, 232, 234, 235, 251, 253, 254, 255,
 ];
 
 /// Texts that the traces of the fixed seeds must have.
@@ -157,7 +157,7 @@ fn invariants_hold_for_fresh_seeds() {
 
 #[test]
 fn same_seed_gives_the_same_trace() {
-    for seed in [3, 17, 40, 50, 187] {
+    for seed in [3, 17, 40, 151, 187] {
         let script = Script::generate(seed);
         let one = play(&script);
         assert_eq!(play(&Script::read(&script.write()).unwrap()), one, "seed {seed}");

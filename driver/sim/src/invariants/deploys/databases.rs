@@ -1,33 +1,23 @@
-//! Invariants of the refusal that keeps written files.
+//! The invariant of the refusal that keeps written files.
 
 use checkpoint::model::record::ShapeSource;
-use driver_protocol::RefusalCode;
-use reconciler_core::hazard::Hazard;
 
 use crate::{
     invariants::{
         registry::{CheckResult, Invariant, invariant},
         truth::{commands_of, healthy},
     },
-    scenario::{event::Event, model::Input, script::Command},
+    scenario::{event::Event, script::Command},
     simulation::Simulation,
     world::work::has_database,
 };
 
-pub(crate) const INVARIANTS: [Invariant; 2] = [
-    invariant(
-        "database-kept",
-        "releases",
-        "no deploy takes other code to a group whose running node has a database outside a volume",
-        database_kept,
-    ),
-    invariant(
-        "database-blocks-no-repair",
-        "releases",
-        "a database outside a volume refuses no rollback and no restart",
-        blocks_no_repair,
-    ),
-];
+pub(crate) const INVARIANTS: [Invariant; 1] = [invariant(
+    "database-kept",
+    "releases",
+    "no deploy takes other code to a group whose running node has a database outside a volume",
+    database_kept,
+)];
 
 /// The longest time between a driver's question about files and its commit, in milliseconds.
 const ANSWER_AGE_MAX: u64 = 5_000;
@@ -54,24 +44,4 @@ fn database_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         }
     }
     Ok(())
-}
-
-fn blocks_no_repair(sim: &Simulation, event: &Event<'_>) -> CheckResult {
-    let Event::Refused(refusal) = event else { return Ok(()) };
-    if !matches!(refusal.code, RefusalCode::Hazard { code: Hazard::DatabaseLeftBehind, .. }) {
-        return Ok(());
-    }
-
-    sim.coverage.count_if(true);
-    let command = sim.requests.front();
-    let is_deploy = matches!(
-        command,
-        Some(
-            Command::Up
-                | Command::SetVariable(_)
-                | Command::Plain(Input::File(..) | Input::Revise(..))
-                | Command::Override(Input::File(..) | Input::Revise(..))
-        )
-    );
-    if is_deploy { Ok(()) } else { Err(format!("a database refuses {command:?}")) }
 }
