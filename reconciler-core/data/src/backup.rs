@@ -9,8 +9,11 @@ use crate::{
     observed::{ClusterState, NodeRecord},
     release,
     run_record::{DataAction, Reversion, VolumeAction, VolumeWork},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
+
+/// The longest that a copy pauses the writers of its volume. An agent that is silent for 25 seconds is lost.
+pub const PAUSE_MAX: Millis = Millis::from_secs(20);
 
 /// The archives that `keep` deletes. `archives` has the oldest first.
 ///
@@ -107,6 +110,14 @@ pub(crate) fn action(desired: &ClusterShape, volume: &ResourceName) -> Option<Da
 pub fn may_change(desired: &ClusterShape, work: &VolumeWork) -> bool {
     let declared = desired.run_settings().backups.get(&work.volume);
     !work.stops_nodes() && declared.is_some_and(|backup| backup.never_stops)
+}
+
+/// True if `work` may pause the writers that run, so that it copies their volume at one moment.
+///
+/// They keep their processes and connections, so no guardrail or maintenance window applies.
+pub fn may_pause(desired: &ClusterShape, work: &VolumeWork) -> bool {
+    let is_copy = !work.is_restore() && !work.deletes_snapshot && !work.keeps_current;
+    is_copy && !may_change(desired, work)
 }
 
 /// True if the schedule of `volume` has a run that has not ended.

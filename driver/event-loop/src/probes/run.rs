@@ -10,6 +10,7 @@ use executor_dispatch::{Detail, Probing};
 use executor_plugin::{BECOMING_READY, INDIRECT_PORTS};
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
+    data_task,
     desired::{ClusterShape, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     fold::Fact,
     id::{AttemptId, LogicalNodeId, SessionId, Uuid},
@@ -149,6 +150,29 @@ impl Probes {
         }
     }
 
+    /// A node that a backup has paused fails its probes, which says nothing about its health.
+    fn unless_paused(
+        &mut self,
+        cx: &Context,
+        target: &ProbeTarget,
+        answer: ProbeAnswer,
+    ) -> ProbeAnswer {
+        let Some(failing_for) = self.schedule.failing_for(target, &answer, cx.now()) else {
+            return answer;
+        };
+
+        let cluster = cx.controller.cluster();
+        let node =
+            cluster.record(&target.slot).and_then(|record| record.of_attempt(target.attempt));
+        if let Some(node) = node
+            && !is_pod(node)
+            && data_task::may_be_paused(cluster, cx.controller.shape(), node, failing_for)
+        {
+            return ProbeAnswer::Unknown(Redacted::new("a copy of its volume may have paused it"));
+        }
+        answer
+    }
+
     /// Handles a probe result, and queues it as a fact if it changes anything or is awaited.
     pub(crate) fn handle_result(
         &mut self,
@@ -162,6 +186,7 @@ impl Probes {
     ) {
         let target = ProbeTarget { slot, attempt, kind };
         let answer = unless_attached(cx, &target, answer);
+        let answer = self.unless_paused(cx, &target, answer);
         let trusted = self.schedule.handle_answer(&target, session, &probe);
         let is_awaited = self.schedule.take_awaited(&target);
         if is_awaited && !trusted {

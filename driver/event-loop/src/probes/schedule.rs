@@ -12,7 +12,7 @@ use std::{
 use reconciler_core::{
     desired::{Probe, ProbeKind},
     id::{AttemptId, LogicalNodeId, SessionId},
-    observed::{NodeRecord, ProbeVerdict, ProviderMetadata},
+    observed::{NodeRecord, ProbeAnswer, ProbeVerdict, ProviderMetadata},
     time::{Millis, Timestamp},
 };
 use tokio::time::Instant;
@@ -38,6 +38,8 @@ struct Entry {
     interrupted: bool,
     /// True if the reconciler waits for the next result.
     awaited: bool,
+    /// The first of the failures since the last pass.
+    failing_since: Option<Timestamp>,
 }
 
 type Entries = BTreeMap<(AttemptId, ProbeKind), Entry>;
@@ -101,6 +103,7 @@ impl ProbeSchedule {
                         running: false,
                         interrupted: false,
                         awaited: false,
+                        failing_since: None,
                     }
                 });
                 // Inserting an entry that is already there changes nothing.
@@ -175,6 +178,24 @@ impl ProbeSchedule {
             self.due.insert((at, target.clone()));
         }
         trusted
+    }
+
+    /// Notes a result. For a failure, returns the time since the probe began to fail.
+    pub(super) fn failing_for(
+        &mut self,
+        target: &ProbeTarget,
+        answer: &ProbeAnswer,
+        now: Timestamp,
+    ) -> Option<Millis> {
+        let entry = self.entry(target)?;
+        match answer {
+            ProbeAnswer::Failed(_) => {
+                return Some(now.since(*entry.failing_since.get_or_insert(now)));
+            }
+            ProbeAnswer::Passed => entry.failing_since = None,
+            ProbeAnswer::Unknown(_) => {}
+        }
+        None
     }
 
     /// Runs a probe again after `delay`, unless it is running or due sooner.

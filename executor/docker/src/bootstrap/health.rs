@@ -59,20 +59,37 @@ pub(super) async fn probe(provider: &DockerContext, call: &ProbeCall) -> ProbeAn
         Ok(container) => container.state.unwrap_or_default(),
         Err(error) => return ProbeAnswer::Unknown(Problem::from(error).message()),
     };
-    let answer = judge(provider, call, state.health.unwrap_or_default());
+
+    // No event reports the health after a pause, so this answer must not be reused.
+    if state.paused == Some(true) {
+        return ProbeAnswer::Failed("the container is paused".into());
+    }
+
+    let is_running = state.running == Some(true);
+    let answer = judge(provider, call, state.health.unwrap_or_default(), is_running);
     if let Some(entry) = locked(cache).get_mut(id) {
         entry.answer = Some(answer.clone());
     }
     answer
 }
 
-fn judge(provider: &DockerContext, call: &ProbeCall, health: Health) -> ProbeAnswer {
+fn judge(
+    provider: &DockerContext,
+    call: &ProbeCall,
+    health: Health,
+    is_running: bool,
+) -> ProbeAnswer {
     match health.status {
         Some(HealthStatusEnum::STARTING) => {
             ProbeAnswer::Failed("the container's health check has not passed yet".into())
         }
         Some(HealthStatusEnum::UNHEALTHY) => {
             let last = health.log.and_then(|mut log| log.pop()).unwrap_or_default();
+            // The engine calls a container unhealthy from a pause until its next check.
+            if is_running && last.exit_code == Some(0) {
+                return ProbeAnswer::Passed;
+            }
+
             let output = last.output.unwrap_or_default();
             let output = provider.env.secrets.last_lines(&call.request.slot.group, &output);
             let code =

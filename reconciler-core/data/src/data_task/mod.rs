@@ -7,14 +7,14 @@
 //! queued ── stop nodes ──▶ active ── start nodes ──▶ read (only a copy) ──▶ ended
 //! ```
 //!
-//! A copy first leaves the writers running, unless the user asked for a stop. If the volume changes
-//! meanwhile, the task is queued once more and then stops them.
+//! A copy first leaves the writers running, unless the user asked for a stop, and pauses them briefly at its
+//! end. If the volume changes and a pause is impossible, the task is queued once more and then stops them.
 
 mod nodes;
 mod request;
 mod step;
 
-pub use nodes::{Restart, nodes_in_the_way, restart_of};
+pub use nodes::{Restart, may_be_paused, nodes_in_the_way, restart_of};
 pub use request::{
     Admission, TaskRefusal, admit, adopt_old_state, fired, guarded, left_to_person, relocation,
     repeat_with_stop,

@@ -1,4 +1,4 @@
-//! The nodes that a task stops and starts.
+//! The nodes that a task pauses, stops and starts.
 
 use alloc::vec::Vec;
 
@@ -9,7 +9,8 @@ use crate::{
     observed::{ClusterState, NodeRecord},
     reconcile::held_dependency,
     resource::ResourceState,
-    run_record::{DataTask, VolumeWork},
+    run_record::{DataTask, TaskStage, VolumeWork},
+    time::Millis,
 };
 
 /// True if `node` must not run during `work`. A copy disturbs no reader.
@@ -19,6 +20,26 @@ pub(super) fn is_in_the_way(node: &NodeRecord, work: &VolumeWork) -> bool {
     let mut mounts = node.attempts().flat_map(|attempt| attempt.spec.volume_mounts());
     !has_other_copy
         && mounts.any(|mount| mount.name == work.volume && (work.is_restore() || !mount.read_only))
+}
+
+/// True if a copy may have paused `node`, whose probe has been failing for `failing_for`.
+///
+/// A copy can take hours, and pauses at a moment that only its machine knows. So a failure is excused for as
+/// long as a pause can last, and a node that really hangs is found that much later.
+pub fn may_be_paused(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    node: &NodeRecord,
+    failing_for: Millis,
+) -> bool {
+    if failing_for > backup::PAUSE_MAX {
+        return false;
+    }
+
+    let active = observed.run_record().open_tasks().filter(|task| task.stage == TaskStage::Active);
+    active
+        .filter_map(|task| task.action.on_volume())
+        .any(|work| backup::may_pause(desired, work) && is_in_the_way(node, work))
 }
 
 /// True if an attempt of `node` runs, or is being started or stopped.

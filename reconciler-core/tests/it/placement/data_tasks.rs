@@ -86,6 +86,26 @@ fn no_node_is_stopped_for_a_volume_whose_data_would_go_with_it() {
 }
 
 #[test]
+fn a_failed_probe_is_excused_only_for_as_long_as_a_copy_can_pause_its_node() {
+    let mut fleet = on_a(database());
+    let task = request(&mut fleet, "data", SNAPSHOT);
+    let work = task.action.on_volume().expect("a volume");
+    let slot = data_task::nodes_in_the_way(&fleet.state, &fleet.shape, work).remove(0);
+    let is_excused = |fleet: &Fleet, failing_for| {
+        let node = fleet.state.record(&slot).expect("a writer");
+        data_task::may_be_paused(&fleet.state, &fleet.shape, node, failing_for)
+    };
+    assert!(!is_excused(&fleet, Millis::ZERO));
+
+    let task = enter(&mut fleet, &task, TaskStage::Active);
+    assert!(is_excused(&fleet, backup::PAUSE_MAX));
+    assert!(!is_excused(&fleet, Millis::new(backup::PAUSE_MAX.get() + 1)));
+
+    enter(&mut fleet, &task, ended(DataOutcome::Cancelled));
+    assert!(!is_excused(&fleet, Millis::ZERO));
+}
+
+#[test]
 fn a_copy_of_a_changing_volume_is_repeated_once_with_a_stop() {
     let mut fleet = on_a(database());
     let spec = fleet.shape.volume(&volume("data")).expect("a volume").clone();
