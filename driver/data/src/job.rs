@@ -158,6 +158,10 @@ impl Job {
         let mut volume = Volume::new(self.options.uuid, name.clone(), work.spec.clone());
         volume.release = self.release;
         volume.may_change = backup::may_change(shape, work);
+        // Without a journaled task, a driver would take the pause for a hang.
+        if self.task != 0 && backup::may_pause(shape, work) {
+            volume.pause_max = Some(backup::PAUSE_MAX);
+        }
         Ok((store, volume))
     }
 

@@ -193,6 +193,7 @@ fn fold_change(cx: &mut Context, task: &DataTask, change: &str) -> Duration {
     let now = cx.now();
     let mut why = match cx.controller.repeat_with_stop(task, now) {
         Ok(Some(commit)) => {
+            tracing::info!(why = cx.secrets.cleaned(change), "repeating the {}", task.action);
             cx.submit(commit);
             cx.facts.request_pass();
             cx.work.has_news = true;

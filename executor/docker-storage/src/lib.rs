@@ -6,8 +6,8 @@
 //!
 //! Their functions take the provider's [`Storage`].
 //!
-//! May depend on: `executor-docker-engine`, `executor-kit`, `executor-plugin`, `executor-util`,
-//! `executor-volume`, `reconciler-model`.
+//! May depend on: `executor-docker-engine`, `executor-kit`, `executor-os`, `executor-plugin`,
+//! `executor-util`, `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod data;

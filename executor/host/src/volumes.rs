@@ -247,6 +247,8 @@ async fn stream(
     slot: Option<LogicalNodeId>,
     sender: &Sender,
 ) -> Result<Value, Refusal> {
+    // Until the first byte is sent, no failed write shows that the client has left.
+    let _cancel = CancelOnDrop(store.clone());
     sender.item(STREAMED, &[]).await?;
     let (done, result) = tokio::sync::oneshot::channel();
     // A failure is the call's result, which keeps its kind and its text.

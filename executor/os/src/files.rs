@@ -1,4 +1,4 @@
-//! Files that appear only when they are complete, scratch files, and syncs.
+//! Files that appear only when they are complete, scratch files, reflinks and syncs.
 
 use std::{
     fs::{self, File, Permissions},
@@ -119,6 +119,37 @@ pub fn release_cache(file: &File, offset: u64) {
     if !is_posix() {
         rustix::fs::fadvise(file, offset, None, rustix::fs::Advice::DontNeed).unwrap_or_default();
     }
+}
+
+/// Gives the empty file `to` the content of `from` by sharing its blocks. False if that is not possible.
+pub fn reflink(from: &File, to: &File) -> bool {
+    #[cfg(target_os = "linux")]
+    if !is_posix() {
+        return rustix::fs::ioctl_ficlone(to, from).is_ok();
+    }
+    false
+}
+
+/// Ensures that every later write to `file` sets its change time. False if that is not possible.
+///
+/// A write through a memory map sets the time only if its page is clean, so this writes the dirty pages to
+/// disk. On other file systems than those below, such as tmpfs, even that may not help.
+pub fn track_writes(file: &File) -> bool {
+    #[cfg(target_os = "linux")]
+    if !is_posix() {
+        const EXT4: i128 = 0xEF53;
+        const XFS: i128 = 0x5846_5342;
+        const BTRFS: i128 = 0x9123_683E;
+        let kind = rustix::fs::fstatfs(file).map(|system| i128::from(system.f_type));
+        if !matches!(kind, Ok(EXT4 | XFS | BTRFS)) {
+            return false;
+        }
+
+        // A write in progress has set the time already. This takes the file's lock, and so waits for it.
+        rustix::fs::seek(file, rustix::fs::SeekFrom::Data(0)).unwrap_or_default();
+        return crate::sys::linux::write_back(file);
+    }
+    false
 }
 
 #[cfg(test)]

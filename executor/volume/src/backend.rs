@@ -6,12 +6,14 @@ use reconciler_model::{
     desired::{VolumeAccess, VolumeSpec},
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, ResourceName, Uuid},
+    time::Millis,
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
     archive::item::{Sink, Source},
     losses::Losses,
+    pause::Writers,
 };
 
 /// A volume of a run.
@@ -32,12 +34,16 @@ pub struct Volume {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_change: bool,
+    /// The longest that a copy may pause its writers. `None` if it may not.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause_max: Option<Millis>,
 }
 
 impl Volume {
     /// Describes a volume.
     pub const fn new(run: Uuid, name: ResourceName, spec: VolumeSpec) -> Self {
-        Self { run, name, spec, release: None, may_change: false }
+        Self { run, name, spec, release: None, may_change: false, pause_max: None }
     }
 
     #[doc(hidden)]
@@ -151,6 +157,11 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
     fn size(&self, part: Part<'_>) -> Option<u64>;
 
     fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>>;
+
+    /// `None` if the backend cannot pause them.
+    fn writers(&self) -> Option<&dyn Writers> {
+        None
+    }
 
     /// Passes the content to `sink`, each directory before its entries. Adds to `losses` what it
     /// leaves out or cannot see.

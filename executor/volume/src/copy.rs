@@ -1,6 +1,6 @@
 //! Makes snapshots and backups.
 
-use std::{io, path::Path};
+use std::{io, path::Path, time::Duration};
 
 use reconciler_model::id::LogicalNodeId;
 
@@ -13,13 +13,27 @@ use super::{
     },
     backend::{Found, Part, Volume},
     error::VolumeError,
+    file_tree::remove_tree,
     losses::Losses,
+    mirror::Mirror,
+    moment::Moment,
+    pause::resume_abandoned,
     received::{NewArchive, Streamed},
     remote::ArchivePlace,
     snapshots::{SavedCopy, Snapshots},
     state::{Gate, Lock, Marker, create_private_dir},
     store::{VolumeStore, parts},
 };
+
+/// The way in which an archive gets its files.
+enum Reading<'r, 'a> {
+    /// From the volume, as they come.
+    Unchecked,
+    /// From the volume. It fails if they change meanwhile.
+    Compared(&'r mut Comparison<'a>),
+    /// From a copy of one moment.
+    Mirrored(&'r Mirror<'a>),
+}
 
 impl VolumeStore {
     /// The file for a new snapshot, by default `snapshot-N`. Pass it to [`Self::save`].
@@ -75,7 +89,8 @@ impl VolumeStore {
     /// If no writer is running, none can start until the copy is done.
     ///
     /// # Errors
-    /// Fails if the volume is missing or incomplete, if it changes during the copy, or if the file exists or cannot be written.
+    /// Fails if the volume is missing or incomplete, if it changes and its writers cannot be paused, or if
+    /// the file exists or cannot be written.
     pub fn save(
         &self,
         volume: &Volume,
@@ -87,8 +102,8 @@ impl VolumeStore {
             let not_kept = remote.save((volume, slot), new.file(), &self.signals)?;
             return Ok(SavedCopy { not_kept, ..new.publish(&self.signals.cancelled)? });
         }
-        self.read(volume, slot, |parts, manifest, gates, comparison| {
-            self.write(parts, manifest, gates, target, comparison)
+        self.read(volume, slot, |parts, manifest, gates, reading| {
+            self.write(parts, manifest, gates, target, reading)
         })
     }
 
@@ -100,11 +115,11 @@ impl VolumeStore {
         slot: Option<&LogicalNodeId>,
         to: &mut dyn io::Write,
     ) -> Result<Streamed, VolumeError> {
-        self.read(volume, slot, |parts, manifest, _gates, comparison| {
+        self.read(volume, slot, |parts, manifest, _gates, reading| {
             let per_slot = manifest.per_slot;
             let mut losses = Losses::default();
             let header = stream(to, manifest, &self.signals.cancelled, |archive| {
-                self.export(parts, per_slot, archive, &mut losses, comparison)
+                self.export(parts, per_slot, archive, &mut losses, reading)
             })?;
             Ok(Streamed { header, not_kept: losses.0 })
         })
@@ -126,10 +141,11 @@ impl VolumeStore {
             &[Part<'_>],
             Manifest,
             Option<Vec<Lock>>,
-            Option<&mut Comparison<'_>>,
+            Reading<'_, '_>,
         ) -> Result<T, VolumeError>,
     ) -> Result<T, VolumeError> {
         let _command = self.state(volume).command(volume)?;
+        self.clean_up_killed_copy(volume);
         self.undo_killed_restore(volume)?;
         self.check_current(volume)?;
         let slots = self.selected(volume, slot)?;
@@ -148,16 +164,48 @@ impl VolumeStore {
         let mut manifest = Manifest::new(volume, gates.is_some(), per_slot);
         manifest.lacks_slots = per_slot && !self.lost_slots(volume, &slots)?.is_empty();
         if volume.may_change {
-            return copy(&parts, manifest, gates, None);
+            return copy(&parts, manifest, gates, Reading::Unchecked);
+        }
+
+        let mut obstacle = None;
+        if gates.is_none()
+            && let Some(limit) = volume.pause_max
+            && let Some(writers) = self.backend.writers()
+        {
+            match self.moment(volume, &parts, writers, Duration::from_millis(limit.get())) {
+                Ok(Moment { mirror, was_paused }) => {
+                    let manifest = Manifest {
+                        unchanged: !was_paused,
+                        writers_paused: was_paused,
+                        lacks_slots: manifest.lacks_slots,
+                        ..Manifest::new(volume, false, per_slot)
+                    };
+                    return copy(&parts, manifest, None, Reading::Mirrored(&mirror));
+                }
+                // An idle volume can still be read directly.
+                Err(error) => obstacle = Some(error),
+            }
         }
 
         // With the run's writers stopped, another program may still write.
         let depth = if gates.is_some() { Depth::Metadata } else { Depth::Content };
         let mut comparison = Comparison::new(depth, &self.signals.cancelled);
-        let copied = copy(&parts, manifest, gates, Some(&mut comparison));
+        let copied = copy(&parts, manifest, gates, Reading::Compared(&mut comparison));
         match comparison.changed {
-            Some(path) => Err(changed(volume, &path)),
+            Some(path) => Err(changed(volume, &path, obstacle)),
             None => copied,
+        }
+    }
+
+    /// Resumes the writers of a copy that was killed with its watchdog, and deletes its files. The caller
+    /// holds the command lock.
+    pub(super) fn clean_up_killed_copy(&self, volume: &Volume) {
+        let Some(writers) = self.backend.writers() else { return };
+        let state = self.state(volume);
+
+        let resumed = resume_abandoned(writers, &state.pause_note());
+        if let Err(error) = resumed.and(remove_tree(&state.mirror_dir())) {
+            tracing::warn!(%error, "cannot clean up after an earlier copy of {}", volume.whole());
         }
     }
 
@@ -195,7 +243,7 @@ impl VolumeStore {
 
         // A failure here would refuse a restore or a deletion, so the copy is not compared.
         let manifest = Manifest::new(volume, true, volume.is_per_slot());
-        self.write(&complete, manifest, None, &target, None).map(Some)
+        self.write(&complete, manifest, None, &target, Reading::Unchecked).map(Some)
     }
 
     fn write(
@@ -204,11 +252,11 @@ impl VolumeStore {
         manifest: Manifest,
         gates: Option<Vec<Lock>>,
         target: &Path,
-        comparison: Option<&mut Comparison<'_>>,
+        reading: Reading<'_, '_>,
     ) -> Result<SavedCopy, VolumeError> {
         let (per_slot, mut losses) = (manifest.per_slot, Losses::default());
         let manifest = write(target, manifest, &self.signals.cancelled, |archive| {
-            self.export(parts, per_slot, archive, &mut losses, comparison)?;
+            self.export(parts, per_slot, archive, &mut losses, reading)?;
             if let Some(gates) = gates {
                 drop(gates);
                 self.signals.read.notify_one();
@@ -218,15 +266,24 @@ impl VolumeStore {
         Ok(SavedCopy { not_kept: losses.0, ..SavedCopy::new(target.to_owned(), Some(manifest)) })
     }
 
-    /// Adds `parts` to an archive. With a `comparison`, it fails if they change meanwhile.
+    /// Adds `parts` to an archive.
     fn export(
         &self,
         parts: &[Part<'_>],
         per_slot: bool,
         archive: Add<'_>,
         losses: &mut Losses,
-        mut comparison: Option<&mut Comparison<'_>>,
+        reading: Reading<'_, '_>,
     ) -> io::Result<()> {
+        let mut comparison = match reading {
+            Reading::Unchecked => None,
+            Reading::Compared(comparison) => Some(comparison),
+            Reading::Mirrored(mirror) => {
+                losses.clone_from(&mirror.losses);
+                return mirror.export(per_slot, archive);
+            }
+        };
+
         for part in parts {
             let slot = if per_slot { part.slot } else { None };
             let mut copy = |item: &Item, data: &mut dyn io::Read| match &mut comparison {
@@ -248,11 +305,14 @@ impl VolumeStore {
     }
 }
 
-fn changed(volume: &Volume, path: &Path) -> VolumeError {
+/// `obstacle` is the reason that a pause has not helped.
+fn changed(volume: &Volume, path: &Path, obstacle: Option<VolumeError>) -> VolumeError {
     let whole = volume.whole();
     let place = if path.as_os_str().is_empty() { Path::new(".") } else { path };
+    let obstacle =
+        obstacle.map(|why| format!(" and a pause did not help ({why})")).unwrap_or_default();
     VolumeError::Changed(format!(
-        "{whole} changed during the copy (at `{}`), so no archive was made",
+        "{whole} changed during the copy (at `{}`){obstacle}, so no archive was made",
         place.display()
     ))
 }

@@ -45,10 +45,18 @@ const WRITE_BEHIND: u64 = 16 << 20;
 /// The first path of each file that has several, by device and inode.
 type Linked = BTreeMap<(u64, u64), PathBuf>;
 
+/// Like [`Sink`], but also receives a regular file itself, if this process has it open.
+pub(crate) type FileSink<'a> =
+    &'a mut dyn FnMut(&Item, Option<&File>, &mut dyn Read) -> io::Result<()>;
+
 /// Passes the tree at `root` to `sink` in the order of its names. Follows no link below the root.
 ///
 /// A writer may be running: a file that vanishes is left out, and one that shrinks is padded.
 pub fn walk(root: &Path, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+    walk_files(root, &mut |item, _, data| sink(item, data), losses)
+}
+
+pub(crate) fn walk_files(root: &Path, sink: FileSink<'_>, losses: &mut Losses) -> io::Result<()> {
     let root = fs::canonicalize(root).map_err(cannot("read", root))?;
     let (mut todo, mut linked) = (vec![PathBuf::new()], Linked::new());
     let mut buffer = vec![0; ATTRIBUTE_MAX];
@@ -66,16 +74,24 @@ pub fn walk(root: &Path, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> 
                 Attributes::new()
             });
         }
-        if let (Kind::File(size), Some(file)) = (&item.kind, file) {
-            let whole = || std::iter::once(0..*size).collect();
-            let mut rest = item.extents.clone().unwrap_or_else(whole).into_iter();
-            let content = Content { file, extent: rest.next().unwrap_or_default(), rest };
-            sink(&item, &mut BufReader::with_capacity(buffer_for(*size), content))?;
+        if let (Kind::File(_), Some(file)) = (&item.kind, &file) {
+            sink(&item, Some(file), &mut content(file, &item))?;
         } else {
-            sink(&item, &mut io::empty())?;
+            sink(&item, None, &mut io::empty())?;
         }
     }
     Ok(())
+}
+
+/// Reads the content of `item` from `file`.
+pub(crate) fn content<'a>(file: &'a File, item: &Item) -> impl Read + use<'a> {
+    let ranges = item.data_ranges();
+    let capacity = buffer_for(ranges.last().map_or(0, |range| range.end));
+    let mut rest = ranges.into_iter();
+    BufReader::with_capacity(
+        capacity,
+        Content { file, extent: rest.next().unwrap_or_default(), rest },
+    )
 }
 
 /// A buffer is zeroed before its first use, so a small file gets a small one.
@@ -84,13 +100,13 @@ fn buffer_for(size: u64) -> usize {
 }
 
 /// The bytes of the extents of a file.
-struct Content {
-    file: File,
+struct Content<'a> {
+    file: &'a File,
     extent: Range<u64>,
     rest: std::vec::IntoIter<Range<u64>>,
 }
 
-impl Read for Content {
+impl Read for Content<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.extent.is_empty() {
             self.extent = self.rest.next().unwrap_or_default();

@@ -4,7 +4,7 @@
 //!
 //! A [`VolumeStore`] applies the same rules to every provider, through the few operations of a
 //! `VolumeBackend`. The locks and markers of `state` keep nodes off a volume that is being restored,
-//! whichever process restores it.
+//! whichever process restores it. `moment` copies a volume whose writers run, with a `mirror` and a short `pause`.
 //!
 //! Every call blocks. Make it on a blocking thread of a Tokio runtime.
 //!
@@ -18,6 +18,9 @@ mod copy;
 pub mod error;
 pub mod file_tree;
 pub mod losses;
+mod mirror;
+mod moment;
+pub mod pause;
 mod received;
 mod remote;
 mod restore;

@@ -71,7 +71,7 @@ pub struct NotKept {
 }
 
 /// Collects what was not kept, with one entry for each property.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Losses(pub(super) Vec<NotKept>);
 
 impl Losses {

@@ -90,6 +90,16 @@ impl State {
         self.dir.join("undo.json")
     }
 
+    /// The directory of the copy from which an archive is being written.
+    pub(super) fn mirror_dir(&self) -> PathBuf {
+        self.dir.join("copy")
+    }
+
+    /// The file that lists the writers that are paused.
+    pub(super) fn pause_note(&self) -> PathBuf {
+        self.dir.join("paused")
+    }
+
     fn file(&self, name: &str, part: Part<'_>) -> PathBuf {
         self.dir.join(name_for(name, part))
     }

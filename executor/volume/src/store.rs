@@ -352,6 +352,7 @@ impl VolumeStore {
             self.set_aside(volume, &present, "before-delete")?;
         }
         self.forget_undo(volume)?;
+        self.clean_up_killed_copy(volume);
         present.iter().try_for_each(|part| state.set(Marker::Incomplete, *part))?;
         present.iter().try_for_each(|part| self.backend.delete(*part))?;
         if volume.is_per_slot() && self.backend.find(volume.whole())? == Found::Present {

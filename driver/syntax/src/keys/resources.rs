@@ -120,7 +120,7 @@ tables! {
         to("0.1.2", Applied, Restored, ALL): Text,
         /// The host that keeps the archives. Default: the driver's machine.
         host("0.1.3", Selects, Restored, ALL): Text,
-        /// Always stop the services that write to the volume, or never. Default: only if it changes during the copy.
+        /// Always stop the services that write to the volume, or never. Default: pause them briefly, and stop them only if that is impossible.
         stop("0.1.3", Plain, Restored, ALL): SWITCH,
         /// A command to run in a node that writes to the volume, such as a dump.
         before("0.1.3", Applied, Restored, ALL): Command,

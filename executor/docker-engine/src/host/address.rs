@@ -9,6 +9,7 @@ use std::{
 
 use executor_kit::options::{OptionReader, is_plain};
 use executor_plugin::ProviderEnv;
+use serde::{Deserialize, Serialize};
 
 use super::cli::{CliEnv, Endpoint};
 use crate::fence_file;
@@ -17,7 +18,7 @@ use crate::fence_file;
 const SOCKET: &str = "unix:///var/run/docker.sock";
 
 /// The PEM files for mutual TLS.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TlsFiles {
     pub(crate) ca: PathBuf,
     pub(crate) cert: PathBuf,
@@ -25,7 +26,7 @@ pub struct TlsFiles {
 }
 
 /// The address and transport of an engine.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Host {
     /// A Unix socket.
     Unix(String),

@@ -26,6 +26,7 @@ use executor_volume::{
     backend::{Directory, Found, Part, VolumeBackend},
     file_tree,
     losses::Losses,
+    pause::Writers,
 };
 use reconciler_model::{
     effect::EffectFailure,
@@ -46,7 +47,7 @@ const VOLUME_LABEL: &str = "levelhead.volume";
 /// The volumes of a Docker provider.
 #[derive(Debug)]
 pub(crate) struct NamedVolumes {
-    engine: Engine,
+    pub(super) engine: Engine,
     state_dir: PathBuf,
     fence: Arc<RecordedFence>,
     /// The engine's disk usage, which is slow to compute and covers all volumes.
@@ -121,7 +122,17 @@ impl NamedVolumes {
         Ok(is_same.then_some(dir))
     }
 
-    fn user(part: Part<'_>, found: ContainerSummary) -> Option<VolumeUser> {
+    /// The containers that mount a part.
+    pub(super) fn containers(
+        &self,
+        part: Part<'_>,
+    ) -> io::Result<Vec<(ListedContainer, VolumeUser)>> {
+        let filter = json!({ "volume": [engine_name(part)] });
+        let all = wait(self.engine.list_containers(&filter, Engine::inspect_deadline()))?;
+        Ok(all.into_iter().filter_map(|found| Self::user(part, found)).collect())
+    }
+
+    fn user(part: Part<'_>, found: ContainerSummary) -> Option<(ListedContainer, VolumeUser)> {
         let name = Some(engine_name(part));
         let mut mounts =
             found.mounts.iter().flatten().filter(|mount| mount.name == name).peekable();
@@ -133,13 +144,8 @@ impl NamedVolumes {
             && found.labels.get(labels::RUN) == Some(&part.volume.run.to_string());
         let slot = found.labels.get(labels::SLOT).filter(|_| is_node);
         let name = slot.cloned().unwrap_or_else(|| format!("container {}", found.name));
-        Some(VolumeUser {
-            name,
-            is_node,
-            writes,
-            running: found.runs || found.is_unclear,
-            non_exhaustive: (),
-        })
+        let running = found.runs || found.is_unclear;
+        Some((found, VolumeUser { name, is_node, writes, running, non_exhaustive: () }))
     }
 }
 
@@ -248,9 +254,11 @@ impl VolumeBackend for NamedVolumes {
     }
 
     fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>> {
-        let filter = json!({ "volume": [engine_name(part)] });
-        let all = wait(self.engine.list_containers(&filter, Engine::inspect_deadline()))?;
-        Ok(all.into_iter().filter_map(|found| Self::user(part, found)).collect())
+        Ok(self.containers(part)?.into_iter().map(|(_, user)| user).collect())
+    }
+
+    fn writers(&self) -> Option<&dyn Writers> {
+        Some(self)
     }
 
     fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {

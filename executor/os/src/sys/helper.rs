@@ -1,4 +1,4 @@
-//! Starts the current executable again as a helper process: the shim, a proxy or a gateway.
+//! Starts the current executable again as a helper process: the shim, a proxy, a gateway or a watchdog.
 //!
 //! The crate of each helper has a constructor that calls [`helper_mode`] before `main` runs. Helpers
 //! therefore work in every program that links that crate, with no help from its `main`.
@@ -21,8 +21,8 @@ use super::linux::{is_in_executable, is_setuid};
 use super::macos::{is_in_executable, is_setuid};
 use crate::{backend, executable, sockets::is_listening, sys::SingleThread};
 
-/// Set only for a helper: [`PROXY_MODE`], [`GATEWAY_MODE`], and for the shim `recover` if its
-/// predecessor was killed, otherwise `start`.
+/// Set only for a helper: [`PROXY_MODE`], [`GATEWAY_MODE`], the mode of a watchdog, and for the shim
+/// `recover` if its predecessor was killed, otherwise `start`.
 pub const SHIM_VAR: &str = "LEVELHEAD_SHIM";
 /// The value of that variable for a proxy.
 pub const PROXY_MODE: &str = "proxy";
@@ -46,7 +46,8 @@ macro_rules! constructor {
     };
 }
 
-/// The command for a helper that works in `dir`. Its standard input must be its listening socket.
+/// The command for a helper that works in `dir`. Except for a watchdog, its standard input must be its
+/// listening socket.
 pub fn helper_command(name: &str, mode: &str, dir: &Path) -> Command {
     let mut command = Command::new(executable::running());
     command.arg0(name).arg(dir).current_dir(dir);
@@ -60,6 +61,12 @@ pub fn helper_mode() -> Option<OsString> {
     CONSTRUCTOR_RAN.store(true, Ordering::Relaxed);
     let mode = env::var_os(SHIM_VAR)?;
     (is_listening(stdio::stdin()) && !is_setuid()).then_some(mode)
+}
+
+/// True if this process was started as the watchdog `mode`, which is a helper that does not listen.
+pub fn is_watchdog(mode: &str) -> bool {
+    CONSTRUCTOR_RAN.store(true, Ordering::Relaxed);
+    env::var_os(SHIM_VAR).is_some_and(|own| own == mode) && !is_setuid()
 }
 
 /// True if starting this executable runs `constructor`. It does not if that is part of a shared

@@ -1,4 +1,4 @@
-//! Forks into a cgroup, and examines how Linux started this program.
+//! Forks into a cgroup, writes dirty pages, and examines how Linux started this program.
 
 use std::{
     fs,
@@ -66,4 +66,14 @@ pub(super) fn is_in_executable(address: usize) -> bool {
     let maps = String::from_utf8_lossy(&maps);
     let mapping = maps.lines().find(contains_it);
     mapping.is_some_and(|line| line.ends_with(&*exe.to_string_lossy()))
+}
+
+/// Writes the dirty pages of `file`, and returns true once they are clean. Unlike `fsync`, it costs nothing
+/// if there are none.
+pub(crate) fn write_back(file: &fs::File) -> bool {
+    let flags = libc::SYNC_FILE_RANGE_WAIT_BEFORE
+        | libc::SYNC_FILE_RANGE_WRITE
+        | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+    // SAFETY: the call touches no memory, and the descriptor is open.
+    unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, flags) == 0 }
 }

@@ -8,7 +8,7 @@ mod fifo;
 mod fork;
 mod helper;
 #[cfg(target_os = "linux")]
-mod linux;
+pub(crate) mod linux;
 #[cfg(target_os = "macos")]
 pub(crate) mod macos;
 #[cfg(target_env = "gnu")]
@@ -23,7 +23,7 @@ pub use accounts::{Account, account, group_id, groups_of, switch_user};
 pub use fifo::make_fifo;
 pub use fork::{Program, SingleThread, exit_now};
 pub use helper::{
-    GATEWAY_MODE, PROXY_MODE, SHIM_VAR, close_inherited, helper_command, helper_mode,
+    GATEWAY_MODE, PROXY_MODE, SHIM_VAR, close_inherited, helper_command, helper_mode, is_watchdog,
     prepare_runtime, runs_on_start, withhold_inherited,
 };
 pub use poller::{Poller, poller};

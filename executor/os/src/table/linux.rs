@@ -106,6 +106,16 @@ pub fn children(parent: Pid) -> Option<Vec<Pid>> {
     Some(list.split_ascii_whitespace().filter_map(|pid| Pid::from_raw(pid.parse().ok()?)).collect())
 }
 
+/// True if no thread of `pid` can run, because each is suspended or has exited.
+pub fn is_stopped(pid: Pid) -> bool {
+    let Ok(threads) = fs::read_dir(proc_path(pid, "task")) else { return true };
+    threads.flatten().all(|thread| {
+        let Ok(bytes) = fs::read(thread.path().join("stat")) else { return true };
+        let after_name = bytes.rsplit(|byte| *byte == b')').next().unwrap_or_default();
+        matches!(after_name.get(1), Some(b'T' | b't' | b'Z' | b'X' | b'x'))
+    })
+}
+
 fn from_ticks(ticks: u64) -> Duration {
     Duration::from_millis(ticks.saturating_mul(TICK_MS))
 }

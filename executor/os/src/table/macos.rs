@@ -65,6 +65,10 @@ pub fn stat(pid: Pid) -> Result<Option<Stat>, ProcError> {
     }))
 }
 
+pub fn is_stopped(pid: Pid) -> bool {
+    stat(pid).is_ok_and(|found| found.is_none_or(|stat| stat.stopped || stat.dead))
+}
+
 pub fn age(start: u64) -> Duration {
     (SystemTime::UNIX_EPOCH + Duration::from_micros(start)).elapsed().unwrap_or_default()
 }

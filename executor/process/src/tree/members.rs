@@ -79,6 +79,12 @@ impl<'a> Tree<'a> {
         self.session = Some((leader.as_raw_nonzero().get(), is_recent));
     }
 
+    /// Adds the main process, which is running, with its session.
+    pub(crate) fn add_main(&mut self, pid: Pid, start: u64) {
+        self.known.insert((pid.as_raw_nonzero().get(), start));
+        self.add_session(pid, true);
+    }
+
     /// Adds the present descendants of a running process, which cannot be traced to it once it has
     /// exited.
     pub(crate) fn add_descendants(&mut self, of: Pid) {

@@ -23,6 +23,7 @@ use executor_volume::{
     error::{cannot, if_found},
     file_tree::{self, is_mount_point, remove_tree, staging},
     losses::Losses,
+    pause::Writers,
 };
 use reconciler_model::{
     effect::EffectFailure,
@@ -39,7 +40,7 @@ use crate::{
 /// The volumes of a process provider.
 #[derive(Debug)]
 pub(crate) struct Directories {
-    state_dir: PathBuf,
+    pub(super) state_dir: PathBuf,
     base_dir: PathBuf,
     /// Held while a volume moves.
     moving: Mutex<()>,
@@ -239,6 +240,10 @@ impl VolumeBackend for Directories {
 
     fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>> {
         node::users(&self.state_dir, part).map_err(|it| io::Error::other(it.message().to_string()))
+    }
+
+    fn writers(&self) -> Option<&dyn Writers> {
+        Some(self)
     }
 
     fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {

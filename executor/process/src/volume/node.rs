@@ -80,16 +80,24 @@ fn read_mounts(lease: &LeaseDir) -> io::Result<BTreeMap<String, bool>> {
     Ok(serde_json::from_slice(&fs::read(lease.file(MOUNTS_FILE))?)?)
 }
 
-/// The nodes that were given `part`. A node runs while any of its processes does, hooks included.
-pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>, Problem> {
-    let (leases, table) = (owners(state_dir)?, ProcessTable::default());
+/// A lease that was given a volume.
+struct Holder {
+    slot: LogicalNodeId,
+    attempt: Uuid,
+    dir: LeaseDir,
+    /// `None` if a power loss has torn its list of volumes.
+    writes: Option<bool>,
+}
+
+fn holders(state_dir: &Path, part: Part<'_>) -> Result<Vec<Holder>, Problem> {
+    let leases = owners(state_dir)?;
     if let Some(unreadable) = leases.bad.into_iter().next() {
         return Err(Problem::Invalid(unreadable));
     }
-    let mut users = Vec::new();
+
+    let mut holders = Vec::new();
     for owner in leases.readable.iter().filter(|it| part.slot.is_none_or(|slot| *slot == it.slot)) {
         let dir = LeaseDir::new(state_dir.join(lease_name(&owner.slot, owner.ordinal)));
-        // `None` if a power loss has torn the file.
         let writes = match read_mounts(&dir) {
             Ok(mounts) => {
                 let Some(writes) = mounts.get(part.volume.name.as_str()) else { continue };
@@ -103,9 +111,19 @@ pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>,
             }
             Err(error) => return Err(Problem::io("read", dir.file(MOUNTS_FILE))(error)),
         };
-        let workload = dir.started()?.map(|it| liveness(&it.process, owner.attempt)).transpose()?;
+        holders.push(Holder { slot: owner.slot.clone(), attempt: owner.attempt, dir, writes });
+    }
+    Ok(holders)
+}
+
+/// The nodes that were given `part`. A node runs while any of its processes does, hooks included.
+pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>, Problem> {
+    let table = ProcessTable::default();
+    let mut users = Vec::new();
+    for Holder { slot, attempt, dir, writes } in holders(state_dir, part)? {
+        let workload = dir.started()?.map(|it| liveness(&it.process, attempt)).transpose()?;
         let running = matches!(workload, Some(Liveness::Running(_)))
-            || !Tree::new(&table, &dir, owner.attempt, None).members()?.iter().all(is_forward);
+            || !Tree::new(&table, &dir, attempt, None).members()?.iter().all(is_forward);
         if writes.is_none() && !running {
             tracing::debug!(
                 lease = dir.name(),
@@ -114,7 +132,7 @@ pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>,
             continue;
         }
         users.push(VolumeUser {
-            name: owner.slot.to_string(),
+            name: slot.to_string(),
             is_node: true,
             writes: writes.unwrap_or(true),
             running,
@@ -122,6 +140,25 @@ pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>,
         });
     }
     Ok(users)
+}
+
+/// The processes of the nodes that may write to `part`, each after its parent.
+pub(super) fn writing_processes(state_dir: &Path, part: Part<'_>) -> Result<Vec<Member>, Problem> {
+    let table = ProcessTable::default();
+    let mut processes = Vec::new();
+    for holder in holders(state_dir, part)?.iter().filter(|holder| holder.writes != Some(false)) {
+        let mut tree = Tree::new(&table, &holder.dir, holder.attempt, None);
+
+        // With the portable back end, a process that has cleared its environment has no mark.
+        if let Some(started) = holder.dir.started()?
+            && let Some(pid) = started.process.pid()
+            && matches!(liveness(&started.process, holder.attempt)?, Liveness::Running(_))
+        {
+            tree.add_main(pid, started.process.start);
+        }
+        processes.extend(tree.members()?.into_iter().filter(|member| !is_forward(member)));
+    }
+    Ok(processes)
 }
 
 /// A port forward outlives the workload, but opens no file of a volume.

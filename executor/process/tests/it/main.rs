@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod abilities;
+mod busy_volumes;
 mod hooks;
 mod lifecycle;
 mod power_loss;

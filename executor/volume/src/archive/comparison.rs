@@ -106,11 +106,7 @@ impl<'a> Comparison<'a> {
             }
         };
 
-        // The file system may allocate or free blocks by itself, so the extents are left out.
-        let Item { path, kind, mode, uid, gid, modified, change_time, attributes, extents: _ } =
-            item;
-        let metadata = (path, kind, mode, uid, gid, modified, change_time, attributes);
-        hasher.update(format!("{metadata:?}").as_bytes());
+        hasher.update(format!("{:?}", item.metadata()).as_bytes());
         Ok(hasher.finish())
     }
 }

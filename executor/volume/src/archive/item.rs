@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    fmt,
     io::{self, Read, Write},
     os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
@@ -92,6 +93,24 @@ impl Item {
             *target = relative(target)?;
         }
         Ok(item)
+    }
+
+    /// True if the two differ at most in their content.
+    pub(crate) fn has_metadata_of(&self, other: &Self) -> bool {
+        self.metadata() == other.metadata()
+    }
+
+    /// The extents are left out, because the file system may allocate or free blocks by itself.
+    pub(crate) fn metadata(&self) -> impl PartialEq + fmt::Debug {
+        let Self { path, kind, mode, uid, gid, modified, change_time, attributes, extents: _ } =
+            self;
+        (path, kind, mode, uid, gid, modified, change_time, attributes)
+    }
+
+    /// The parts of a file whose bytes are its content.
+    pub(crate) fn data_ranges(&self) -> Extents {
+        let Kind::File(size) = self.kind else { return Extents::new() };
+        self.extents.clone().unwrap_or_else(|| std::iter::once(0..size).collect())
     }
 
     /// The space that it takes on a usual file system.

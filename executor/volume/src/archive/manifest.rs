@@ -39,6 +39,9 @@ pub struct Manifest {
     /// True if a writer ran, and a second reading has shown that it changed nothing during the copy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unchanged: bool,
+    /// True if the writers ran, and were paused for the end of the copy.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub writers_paused: bool,
     /// True if it holds a directory for each slot.
     pub per_slot: bool,
     /// The number of regular files.
@@ -68,6 +71,7 @@ impl Manifest {
             created: Timestamp::from_millis(u64::try_from(now).unwrap_or(u64::MAX)),
             writers_stopped,
             unchanged: !writers_stopped && !volume.may_change,
+            writers_paused: false,
             per_slot,
             files: 0,
             bytes: 0,
@@ -79,7 +83,7 @@ impl Manifest {
 
     /// True if all its files are known to be from one moment.
     pub const fn is_consistent(&self) -> bool {
-        self.writers_stopped || self.unchanged
+        self.writers_stopped || self.writers_paused || self.unchanged
     }
 
     /// Adds an item to the counts.

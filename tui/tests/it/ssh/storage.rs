@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use executor_os::table::{command_line, is_stopped, live_processes};
 use rustix::process::Signal;
 
 use super::{
@@ -9,8 +10,11 @@ use super::{
     support::Rig,
 };
 use crate::{
-    cli::exec::checks,
-    support::world::{World, ended, send, until_true},
+    cli::{
+        data::volumes::busy::{assert_balanced, bank, bank_pid, hold_pause, release_pause},
+        exec::checks,
+    },
+    support::world::{World, ended, kill, send, until_true},
 };
 
 /// Writes to the volume `db`, which `db-0` has at `$DIR`, saves it, changes it and restores it.
@@ -59,6 +63,33 @@ fn a_volume_ties_its_group_to_its_host_and_can_be_restored_from_another_machine(
     assert_eq!(left().lines().count(), 2);
     world.expect(0, &["down", "--volumes", "--yes"]);
     assert_eq!(left(), "");
+}
+
+#[test]
+fn a_paused_database_resumes_if_the_hosts_end_of_the_connection_is_killed() {
+    let Some(rig) = Rig::start(1) else { return };
+    let home = rig.home(1);
+    let Some(group) = bank(&home) else { return };
+    let world = rig.world("");
+    write_v2(&world, &format!("{}[volume.data]\n{group}provider = 'own'\n", rig.provider("own")));
+    hold_pause(&home);
+    world.expect(0, &["up", "--yes"]);
+    let pid = bank_pid(&home);
+
+    let mut backup = world.spawn("backup", &["volume", "backup", "data", "first.tar"]);
+    until_true("the bank is paused", || is_stopped(pid));
+    let watchdog = live_processes().unwrap().find(|(pid, _)| {
+        command_line(*pid).is_some_and(|line| line.starts_with(b"levelhead-resume\0"))
+            && rig.host_of(pid.as_raw_pid()) == Some(1)
+    });
+    kill(watchdog.unwrap().1.parent);
+    until_true("the bank runs", || !is_stopped(pid));
+    assert!(!ended(&mut backup).success());
+
+    release_pause(&home);
+    world.expect(0, &["volume", "backup", "data", "data.tar"]);
+    assert_balanced(&world.dir().join("data.tar"));
+    assert_eq!(bank_pid(&home), pid);
 }
 
 #[test]

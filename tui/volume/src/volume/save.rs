@@ -237,6 +237,8 @@ pub(super) fn describe(manifest: Option<&Manifest>) -> String {
     let Some(manifest) = manifest else { return "damaged".to_owned() };
     let writers = if manifest.writers_stopped {
         "stopped"
+    } else if manifest.writers_paused {
+        "paused"
     } else if manifest.unchanged {
         "idle"
     } else {

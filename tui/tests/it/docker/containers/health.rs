@@ -1,5 +1,8 @@
 //! Version 2 uses an image's `ENTRYPOINT`, and its `HEALTHCHECK` decides readiness.
 
+use std::process::Command;
+
+use rustix::process::Signal;
 use serde_json::json;
 
 use super::support::{derive_image, down, inspect, shell, sleeper, write};
@@ -42,4 +45,45 @@ fn a_node_is_ready_only_while_it_is_healthy() {
     until_true("the node is unready again", || !is_ready("db-0"));
     down(&fleet);
     fleet.untag(&image);
+}
+
+/// The engine calls a container unhealthy from a pause until its next check.
+#[test]
+fn a_container_stays_ready_after_the_pause_of_a_backup_and_resumes_after_a_kill() {
+    let Some(mut fleet) = Fleet::new("") else { return };
+    let body = "[provider.docker]\nnetworks = ['none']\n[volume.data]\n\
+        [group.db]\nshape.image = 'IMAGE'\nboot.init = true\nboot.volumes = ['data:/data']\n\
+        boot.workdir = '/data'\nboot.healthcheck = { command = 'true', interval = '2s' }\n\
+        boot.command = ['sh', '-c', 'head -c 9000000 /dev/zero >m; while :; do echo >>a; echo >>z; done']\n";
+    write(&fleet.world, body);
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let state = |fleet: &Fleet| {
+        let id = fleet.ids().remove("db-0").unwrap();
+        fleet.ask(fleet.docker.inspect_container(&id, None)).unwrap().state.unwrap()
+    };
+    let pid = state(&fleet).pid;
+    let probe_events = fleet.world.events_of("probe", "db-0");
+
+    fleet.world.expect(0, &["volume", "backup", "data", "data.tar"]);
+    let length = |file: &str| {
+        let mut tar = Command::new("tar");
+        tar.args(["-xOf", "data.tar", file]).current_dir(fleet.world.dir());
+        tar.output().unwrap().stdout.len()
+    };
+    assert!(length("data/z") > 0 && length("data/a") - length("data/z") <= 1);
+
+    let mut backup = fleet.world.spawn("backup", &["volume", "backup", "data", "again.tar"]);
+    while state(&fleet).paused != Some(true) && backup.try_wait().unwrap().is_none() {}
+    fleet.world.end_driver(Signal::KILL);
+    drop(backup.kill());
+    backup.wait().unwrap();
+    until_true("the container runs", || state(&fleet).paused == Some(false));
+
+    // A new driver asks the engine for the container's health at once.
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    assert_eq!(fleet.world.events_of("probe", "db-0"), probe_events);
+    assert_eq!(state(&fleet).pid, pid);
+    down(&fleet);
 }

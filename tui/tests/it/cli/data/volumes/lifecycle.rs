@@ -43,7 +43,7 @@ fn redis_data_is_saved_restored_and_never_replaced_by_an_empty_volume() {
     world.until_state("converged");
     redis(&world, &["set", "k", "first"]);
     let saved = world.json(&["volume", "snapshot", "data"]);
-    assert!(saved["unchanged"] == true || saved["writers_stopped"] == true, "{saved}");
+    assert!(saved["unchanged"] == true || saved["writers_paused"] == true, "{saved}");
     assert_eq!(
         world.json(&["volume", "snapshot", "data", "good", "--stop"])["writers_stopped"],
         true

@@ -1,6 +1,6 @@
 //! Declared volumes of processes, with their snapshots and backups.
 
-mod busy;
+pub(crate) mod busy;
 mod declaration;
 mod failures;
 mod fidelity;
