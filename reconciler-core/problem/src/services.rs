@@ -142,9 +142,9 @@ impl Survey<'_> {
             let crashes = self.observed.conditions().crashes.get(&node.slot);
             let times = crashes.iter().filter(|known| known.revision == group.revision);
             let recent =
-                times.flat_map(|known| &known.times).filter(|at| self.now.since(**at) < SOON);
+                times.flat_map(|known| &known.own_times).filter(|at| self.now.since(**at) < SOON);
 
-            let in_a_row = node.backoff.failures;
+            let in_a_row = node.crashes_in_a_row();
             let is_down = in_a_row > 0 && (is_reported || node.hold.is_some());
             is_down || in_a_row > 1 || recent.count() > 1
         })

@@ -82,6 +82,9 @@ pub fn ended(node: &mut NodeUpdate<'_>, lease: LeaseFacts, status: &ExitStatus, 
     // This comes last, because counting the failure clears the previous status.
     if let Some(retries) = &mut node.record.retries {
         retries.exit = Some(status.clone());
+        if *status == ExitStatus::Unknown {
+            retries.losses = retries.losses.saturating_add(1);
+        }
     }
 }
 

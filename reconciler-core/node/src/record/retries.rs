@@ -39,6 +39,9 @@ pub struct Retries {
     /// How many were preemptions or fallbacks that cost a job no attempt.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) excused: u32,
+    /// How many say nothing about the program, because its machine or its provider failed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) losses: u32,
     /// True if the provider allows unlimited retries.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) unlimited: bool,
@@ -215,6 +218,13 @@ impl NodeRecord {
         retries.exit.as_ref()
     }
 
+    /// The failures in a row that were those of the program, and not of its machine or its provider.
+    #[doc(hidden)]
+    pub fn crashes_in_a_row(&self) -> u32 {
+        let losses = self.retries.as_ref().map_or(0, |retries| retries.losses);
+        self.backoff.failures.saturating_sub(losses)
+    }
+
     /// Resets the count of consecutive failures.
     pub(crate) fn forget_failures(&mut self) {
         self.backoff = Backoff::default();
@@ -222,6 +232,7 @@ impl NodeRecord {
             self.retries = None;
         } else if let Some(retries) = &mut self.retries {
             retries.excused = 0;
+            retries.losses = 0;
             retries.is_final = false;
         }
     }

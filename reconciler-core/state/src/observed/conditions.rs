@@ -56,6 +56,8 @@ pub const CRASHES_MAX: usize = 4;
 pub struct Crashes {
     pub revision: RevisionDigest,
     pub times: Vec<Timestamp>,
+    /// Those of the program itself. The others came with the loss or the restart of a machine.
+    pub own_times: Vec<Timestamp>,
     is_failing: bool,
 }
 
@@ -103,17 +105,24 @@ impl ClusterState {
         let Some(node) = self.record(slot).filter(|node| !node.counts_whole_run()) else { return };
         let revision = node.revision;
         let is_failing = node.backoff.failures > 0;
+        let is_own = node.crashes_in_a_row() > 0;
         if is_failing == self.conditions.crashes.get(slot).is_some_and(|known| known.is_failing) {
             return;
         }
+
         let all = &mut Arc::make_mut(&mut self.conditions).crashes;
         let known = all.remove(slot).filter(|known| known.revision == revision);
-        let mut times = known.map(|known| known.times).unwrap_or_default();
+        let (mut times, mut own_times) =
+            known.map(|known| (known.times, known.own_times)).unwrap_or_default();
         if is_failing {
             times.insert(0, now);
             times.truncate(CRASHES_MAX);
         }
-        all.insert(slot.clone(), Crashes { revision, times, is_failing });
+        if is_own {
+            own_times.insert(0, now);
+            own_times.truncate(CRASHES_MAX);
+        }
+        all.insert(slot.clone(), Crashes { revision, times, own_times, is_failing });
     }
 
     pub fn fold_condition(&mut self, fact: ConditionFact) {

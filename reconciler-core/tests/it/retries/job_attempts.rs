@@ -216,3 +216,22 @@ fn own_failure_of_a_job_is_final_unless_it_resumes_or_sets_attempts() {
         assert!(!record.may_retry(&record.policy, false), "{case}");
     }
 }
+
+#[test]
+fn loss_or_restart_of_a_machine_is_no_crash_of_its_program() {
+    let workload = WorkloadState::Absent;
+    let hook = HookSight::default();
+    let restarted = Inspection::Present { lease: lease("l-1"), endpoint: None, workload, hook };
+    let mut resuming = GroupSettings::default();
+    let every = Some(Millis::from_secs(60));
+    resuming.job.outputs = Some(Outputs { every, ..Outputs::default() });
+
+    for (case, end, crashes) in [
+        ("crash", exited(lease("l-1"), 1), 1),
+        ("machine gone", Inspection::Absent, 0),
+        ("machine restarted", restarted, 0),
+    ] {
+        let record = after_end(resuming.clone(), end);
+        assert_eq!((record.backoff.failures, record.crashes_in_a_row()), (1, crashes), "{case}");
+    }
+}

@@ -35,6 +35,9 @@ pub(crate) fn note_failure(f: &mut NodeUpdate<'_>, class: FailureClass, leased: 
     if (is_outage(class) && free) || (reported && !leased) {
         retries.outages = retries.outages.saturating_add(1);
     }
+    if class != FailureClass::Workload {
+        retries.losses = retries.losses.saturating_add(1);
+    }
     (retries.failed_at, retries.running) = (now, false);
     retries.exit = None;
 }
