@@ -246,6 +246,10 @@ impl Controller {
         for (id, action) in conclusion.applied.iter().flat_map(|pending| &pending.deletions) {
             self.cluster.fold_resource(id, ResourceFact::Deletion(Some(*action)), commit.at);
         }
+        for id in conclusion.applied.iter().flat_map(|pending| &pending.removed_resources) {
+            self.cluster.forget_if_lost(id, commit.at);
+        }
+
         let has_changed = self.shape().generation != old.generation;
         if has_changed {
             self.mark_all();

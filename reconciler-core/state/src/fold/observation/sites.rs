@@ -5,13 +5,13 @@ use crate::{
     effect::OwnedLease,
     fold::{EventKind, StepEnd, Verdict, observation::listing::ListingContext},
     hold::HoldCode,
-    id::{LogicalNodeId, ProviderName},
+    id::{LogicalNodeId, ProviderName, ResourceId},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Outage, Outages,
         SurgeAttempt,
     },
     redact::Redacted,
-    resource::ResourceFact,
+    resource::{ResourceFact, ResourceState},
     time::Timestamp,
 };
 use alloc::{boxed::Box, collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
@@ -108,6 +108,19 @@ impl ClusterState {
             let is_needed = shape.resources().contains_key(id) || is_mounted(id);
             let fact = if is_needed { ResourceFact::HostLost } else { ResourceFact::GivenUp };
             self.fold_resource(id, fact, now);
+        }
+    }
+
+    /// Forgets the volume `id`, which a release has just removed, if it was lost with a forgotten site.
+    /// It was still declared when that site was forgotten, for the case that the release failed.
+    #[doc(hidden)]
+    pub fn forget_if_lost(&mut self, id: &ResourceId, now: Timestamp) {
+        let Some(record) = self.resource(id) else { return };
+        let site = record.spec.as_volume().and_then(|volume| volume.site.as_deref());
+        let expulsion = site.and_then(|site| self.run_record().expelled.of(site));
+
+        if record.state == ResourceState::Lost && expulsion.is_some_and(|host| host.is_forgotten) {
+            self.fold_resource(id, ResourceFact::GivenUp, now);
         }
     }
 
