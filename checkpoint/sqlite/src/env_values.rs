@@ -23,10 +23,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::{
-    codec::{decode_error, num},
-    reader::Reader,
-};
+use crate::{codec::decode_error, reader::Reader};
 
 /// The name of the file in the state directory.
 pub const FILE: &str = "env-values.json";
@@ -68,13 +65,6 @@ impl EnvValues {
     pub(crate) fn keep(&mut self, conn: &Connection, shape: &ClusterShape) -> rusqlite::Result<()> {
         let mut values: Vec<&str> = shape.env_file_values().collect();
         let Some(path) = path_beside(conn).filter(|_| !values.is_empty()) else { return Ok(()) };
-
-        // An upgrade alone leaves the rows as they are, in case it fails and the earlier release returns.
-        let generation = [num(shape.generation.get())];
-        let sql = "SELECT 1 FROM shape WHERE generation = ?1";
-        if self.by_marker.is_empty() && conn.prepare_cached(sql)?.exists(generation)? {
-            return Ok(());
-        }
 
         // While the shape has the marker of a value, its stored form must read back with that marker.
         if shape.groups().any(|group| group.spec.lacks_env_value()) {

@@ -30,7 +30,7 @@ use rusqlite::{Connection, config::DbConfig};
 
 use super::{
     documents::OwnerDocuments,
-    maintenance::swap,
+    maintenance::{backup, swap},
     open,
     open::Sidecars,
     open_error::sql_error,
@@ -146,6 +146,7 @@ impl Journal {
         let sidecars = Sidecars::note(&paths.journal());
         let open = if replication.is_some() { open::open_replica } else { open::open_writing };
         let opened = open(&paths).and_then(|mut conn| {
+            backup::before_migration(&conn, &paths, claim.started);
             let taken = take(&mut conn, &paths, claim, replication.as_mut())?;
             configure(&mut conn, limits, &shared).map_err(|e| sql_error(&paths.journal(), e))?;
             Ok((conn, taken))

@@ -98,6 +98,21 @@ pub fn make_with(
     Ok(manifest)
 }
 
+/// Backs up the journal of `conn` if it has the schema of an earlier release, which cannot open it once it
+/// is migrated. A failure does not stop the driver: a migration loses nothing, and the run may need a repair.
+pub(crate) fn before_migration(conn: &Connection, paths: &StatePaths, now: Timestamp) {
+    let Ok(found) = schema::stored_version(conn) else { return };
+    if found == schema::known() || schema::check(conn).is_err() {
+        return;
+    }
+
+    let name = format!("schema-{found}-{}.db", now.as_millis() / 1_000);
+    let made = crate::local::make_dir(&paths.backups()).map_err(BackupError::from);
+    if let Err(error) = made.and_then(|()| make(paths.dir(), &paths.backups().join(name), now)) {
+        tracing::warn!(%error, "cannot back up the journal before its migration");
+    }
+}
+
 fn fill(
     source: &Connection,
     journal: &Path,

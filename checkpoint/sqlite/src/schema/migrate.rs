@@ -13,7 +13,7 @@ pub(crate) const BACKUP_ID: i32 = 0x4c76_426b;
 
 /// Every migration, in order. Never edit a released one, not even its comments: journals store its
 /// digest.
-const MIGRATIONS: [&str; 9] = [
+const MIGRATIONS: [&str; 10] = [
     include_str!("0001_journal.sql"),
     include_str!("0002_rollout.sql"),
     include_str!("0003_sums.sql"),
@@ -23,6 +23,7 @@ const MIGRATIONS: [&str; 9] = [
     include_str!("0007_plain_history.sql"),
     include_str!("0008_terse_records.sql"),
     include_str!("0009_resources.sql"),
+    include_str!("0010_env_values.sql"),
 ];
 
 /// The oldest schema that is usable without migrating: that of release 0.1. It lacks only the

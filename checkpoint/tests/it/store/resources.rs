@@ -123,7 +123,7 @@ fn journal_of_schema_8_is_read_as_it_is_and_migrated_by_a_driver() {
     let dir = home.path().join("run");
     let before = populate_journal(&dir);
     let sql = "DROP TABLE resource; DROP TABLE ledger; \
-         DELETE FROM migration WHERE version = 9; PRAGMA user_version = 8";
+         DELETE FROM migration WHERE version > 8; PRAGMA user_version = 8";
     Connection::open(dir.join("journal.db")).unwrap().execute_batch(sql).unwrap();
     let schema = || {
         let report = verify::journal(&dir).unwrap();
@@ -138,5 +138,9 @@ fn journal_of_schema_8_is_read_as_it_is_and_migrated_by_a_driver() {
     assert_eq!((manifest.schema, schema()), (8, 8));
 
     store_two(open(&dir).0);
-    assert_eq!(schema(), 9);
+    assert_eq!(schema(), 10);
+
+    let backups: Vec<_> = std::fs::read_dir(dir.join("backups")).unwrap().collect();
+    let [Ok(kept)] = &backups[..] else { panic!("{backups:?}") };
+    assert_eq!(verify::backup(&kept.path()).unwrap().manifest.unwrap().schema, 8);
 }

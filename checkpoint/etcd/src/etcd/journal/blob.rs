@@ -25,6 +25,9 @@ const PLAIN: u8 = b'p';
 const DEFLATED: u8 = b'z';
 const IN_PARTS: u8 = b'r';
 
+/// The schema of the first release that could keep a journal in etcd.
+const FIRST_SCHEMA: u32 = 9;
+
 /// Below this size, compression costs more time than it saves.
 const PLAIN_MAX: usize = 8 << 10;
 /// The largest value in the log, so that a page of entries stays small.
@@ -112,12 +115,11 @@ fn inflate(deflated: &[u8]) -> Result<Vec<u8>, EtcdError> {
     supported(rows)
 }
 
-/// Rows are stored only under the first schema that etcd supports. A later migration must convert
-/// them here.
+/// No table has changed since [`FIRST_SCHEMA`]. A migration that changes one must convert its rows here.
 fn supported(rows: Vec<u8>) -> Result<Vec<u8>, EtcdError> {
     match rows::schema_of(&rows) {
-        Some(found) if found == schema::known() => Ok(rows),
         Some(found) if found > schema::known() => Err(EtcdError::Newer),
+        Some(found) if found >= FIRST_SCHEMA => Ok(rows),
         Some(_) | None => Err(damaged("a log entry has an unknown schema")),
     }
 }

@@ -1,0 +1,2 @@
+-- Rows may now have a marker in place of the value of an env file. No table changes. The new number locks out
+-- the releases that would start a node with the marker as its value.
