@@ -94,9 +94,7 @@ impl Offline {
         {
             job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
-        job.add_warnings(
-            driver_controller::snapshot::written_files(job.replaced_nodes(), &providers).await,
-        );
+        job.set_surveyed(driver_controller::snapshot::survey_files(job.survey(), &providers).await);
         let (view, (base, target)) = (job.view()?, job.shapes_to_check());
         driver_gateway::check(base, target, &providers, (options.clock)()).await?;
         Ok(view)

@@ -1,9 +1,12 @@
-//! Refuses a deploy whose harm shows without asking any node.
+//! Refuses a deploy for the harm that shows in its file, or in the volumes that it drops.
+
+use std::collections::BTreeSet;
 
 use driver_protocol::{Edit, Refusal};
 use reconciler_core::{
     desired::ClusterShape,
     hazard::Hazard,
+    id::ResourceName,
     observed::ClusterState,
     release::{self, EmptyData},
 };
@@ -12,21 +15,23 @@ const EDIT_THE_FILE: &str = "edit the file, and run `levelhead up`";
 
 /// Checks the change from `live` to `target`. Only a file is checked, so nothing here can keep a user
 /// from a rollback or a repair. `dev` is not checked either.
+///
+/// Returns the volumes that the change drops. [`check_data`] decides once they have been looked at.
 pub(crate) fn check(
     edit: &Edit,
     observed: &ClusterState,
     shapes: [&ClusterShape; 2],
-) -> Result<(), Refusal> {
-    let Edit::File { shape: file, .. } = edit else { return Ok(()) };
+) -> Result<BTreeSet<ResourceName>, Refusal> {
+    let mut dropped = BTreeSet::new();
+    let Edit::File { shape: file, .. } = edit else { return Ok(dropped) };
     if file.origin().started_by_dev.is_some() {
-        return Ok(());
+        return Ok(dropped);
     }
 
     check_findings(shapes, file)?;
-    if !edit.allows(Hazard::EmptyData)
-        && let Some(empty) = release::empty_data(observed, shapes)
-    {
-        return Err(empty_data_refusal(&empty));
+    if !edit.allows(Hazard::EmptyData) {
+        dropped = release::dropped_volumes(observed, shapes);
+        check_data(observed, shapes, &dropped)?;
     }
     if !edit.allows(Hazard::EmptySecret)
         && let Some((group, name)) = release::emptied_secret(shapes)
@@ -35,7 +40,19 @@ pub(crate) fn check(
         let next_step = "give it a value in your env file or shell, and run `levelhead up`";
         return Err(Refusal::hazard(Hazard::EmptySecret, message, Vec::new(), next_step));
     }
-    Ok(())
+    Ok(dropped)
+}
+
+/// Refuses a change after which a service lacks its data. The volumes `without_data` have none.
+pub(crate) fn check_data(
+    observed: &ClusterState,
+    shapes: [&ClusterShape; 2],
+    without_data: &BTreeSet<ResourceName>,
+) -> Result<(), Refusal> {
+    match release::empty_data(observed, shapes, without_data) {
+        Some(empty) => Err(empty_data_refusal(&empty)),
+        None => Ok(()),
+    }
 }
 
 /// Names the first finding, and lists the others of its kind.
@@ -65,6 +82,12 @@ fn empty_data_refusal(empty: &EmptyData) -> Refusal {
             format!("`{group}` would get an empty {path} in place of the volume `{old}`"),
             format!(
                 "to keep its data, keep [volume.{old}] and its entry in `boot.volumes` of [group.{group}]"
+            ),
+        ),
+        EmptyData::OtherFolder { group, old, path } => (
+            format!("`{group}` would no longer find the files of {old} in {path}"),
+            format!(
+                "to keep its data, keep {old} in `boot.mounts` of [group.{group}]; or stop `{group}`, copy the files, and allow this"
             ),
         ),
         EmptyData::NoSlotData { group } => (

@@ -134,6 +134,12 @@ impl ResourceHandler for Volumes {
         })
     }
 
+    fn is_empty<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, bool> {
+        let report =
+            self.run(call, |store, volume| store.report(volume).map_err(|error| failure(&error)));
+        Box::pin(async move { report.await.is_ok_and(|report| report.size == Some(0)) })
+    }
+
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let action = call.record.pending.as_ref().map(|pending| pending.action);
         let (fence, back_up) = (call.fence, action == Some(ResourceAction::BackUpAndRemove));

@@ -271,6 +271,17 @@ impl ResourceHandler for Storage {
         })
     }
 
+    fn is_empty<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let Some(spec) = call.record.spec.as_volume() else { return false };
+            let Ok(host) = self.holder(call) else { return false };
+
+            let volume = Volume::new(call.run, call.record.id.name.clone(), spec.clone());
+            let report = host.volume_command((&volume, None), VolumeCall::Report, None, None).await;
+            report.is_ok_and(|report: VolumeReport| report.size == Some(0))
+        })
+    }
+
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move { self.holder(call)?.remove(&as_on_host(call)).await })
     }

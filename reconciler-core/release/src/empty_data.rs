@@ -1,9 +1,9 @@
 //! Finds the data and the secrets that a change would replace with nothing, as a renamed volume does.
 
-use alloc::{format, string::String};
+use alloc::{collections::BTreeSet, format, string::String};
 
 use crate::{
-    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec, VolumeMount},
+    desired::{ClusterShape, GroupKind, MountSource, NodeSpec, RunNodeGroupSpec, VolumeMount},
     id::{GroupId, ResourceId, ResourceName},
     observed::ClusterState,
 };
@@ -18,6 +18,8 @@ pub enum EmptyData {
     OtherVolume { group: GroupId, old: ResourceName, new: ResourceName },
     /// `path` in the nodes of `group` becomes an ordinary folder.
     NoVolume { group: GroupId, old: ResourceName, path: String },
+    /// `path` in the containers of `group` no longer shows the folder `old` of their machine.
+    OtherFolder { group: GroupId, old: String, path: String },
     /// `group` stops using its slot data.
     NoSlotData { group: GroupId },
     /// `group` takes the place of `old`, to whose slots the data belongs.
@@ -26,17 +28,34 @@ pub enum EmptyData {
     OtherMachines { group: GroupId },
 }
 
-/// The first service that would start empty after the change from `live` to `target`.
+/// The first service that would start empty after the change from `live` to `target`. Nothing is
+/// lost with the volumes that were just seen `without_data`.
 pub fn empty_data(
     observed: &ClusterState,
     [live, target]: [&ClusterShape; 2],
+    without_data: &BTreeSet<ResourceName>,
 ) -> Option<EmptyData> {
     let mut services = live.groups().filter(|old| old.policy.kind == GroupKind::Service);
     services.find_map(|old| {
         let new = successor(old, [live, target]).filter(|new| new.count > 0)?;
-        lost_volume(observed, target, [old, new])
+        lost_volume(observed, target, [old, new], without_data)
+            .or_else(|| lost_folder(observed, target, [old, new]))
             .or_else(|| lost_slot_data(observed, live, [old, new]))
     })
+}
+
+/// The volumes whose content decides the result of [`empty_data`].
+pub fn dropped_volumes(
+    observed: &ClusterState,
+    shapes: [&ClusterShape; 2],
+) -> BTreeSet<ResourceName> {
+    let mut dropped = BTreeSet::new();
+    while let Some(EmptyData::OtherVolume { old, .. } | EmptyData::NoVolume { old, .. }) =
+        empty_data(observed, shapes, &dropped)
+    {
+        dropped.insert(old);
+    }
+    dropped
 }
 
 /// The group itself, or else a new one that has its service or runs its program.
@@ -70,30 +89,36 @@ fn same_program(one: &NodeSpec, other: &NodeSpec) -> bool {
     one.shape.image == other.shape.image && program(one) == program(other)
 }
 
+fn exists(observed: &ClusterState, volume: &ResourceName) -> bool {
+    let record = observed.resource(&ResourceId::volume(volume.clone()));
+    record.is_some_and(|record| !record.is_gone())
+}
+
+fn starts_empty(observed: &ClusterState, target: &ClusterShape, mount: &VolumeMount) -> bool {
+    !exists(observed, &mount.name)
+        && target.volume(&mount.name).is_some_and(|volume| !volume.external)
+}
+
 fn lost_volume(
     observed: &ClusterState,
     target: &ClusterShape,
     [old, new]: [&RunNodeGroupSpec; 2],
+    without_data: &BTreeSet<ResourceName>,
 ) -> Option<EmptyData> {
-    let exists = |name: &ResourceName| {
-        let record = observed.resource(&ResourceId::volume(name.clone()));
-        record.is_some_and(|record| !record.is_gone())
-    };
-    let is_new = |mount: &VolumeMount| {
-        !exists(&mount.name) && target.volume(&mount.name).is_some_and(|volume| !volume.external)
-    };
     let mounts = new.spec.volume_mounts();
 
     for lost in old.spec.volume_mounts() {
-        if lost.read_only || !exists(&lost.name) || mounts.iter().any(|kept| kept.name == lost.name)
-        {
+        let has_data = exists(observed, &lost.name) && !without_data.contains(&lost.name);
+        if lost.read_only || !has_data || mounts.iter().any(|kept| kept.name == lost.name) {
             continue;
         }
 
         let group = new.group.clone();
         let path = lost.written_path().cloned();
         let mut in_its_place = mounts.iter().filter(|mount| mount.written_path() == path.as_ref());
-        if let Some(empty) = in_its_place.clone().find(|mount| is_new(mount)) {
+        if let Some(empty) =
+            in_its_place.clone().find(|mount| starts_empty(observed, target, mount))
+        {
             return Some(EmptyData::OtherVolume { group, old: lost.name, new: empty.name.clone() });
         }
         if let Some(path) = path.clone()
@@ -101,6 +126,35 @@ fn lost_volume(
             && !new.spec.container().mounts.contains_key(&path)
         {
             return Some(EmptyData::NoVolume { group, old: lost.name, path });
+        }
+    }
+    None
+}
+
+/// Finds a writable bind mount whose path gets another one, a new volume or slot data. One that is only
+/// removed is no such case: it usually gave a container the code that its image has too.
+fn lost_folder(
+    observed: &ClusterState,
+    target: &ClusterShape,
+    [old, new]: [&RunNodeGroupSpec; 2],
+) -> Option<EmptyData> {
+    let (mounts, volumes) = (new.spec.container().mounts, new.spec.volume_mounts());
+
+    for (path, lost) in old.spec.container().mounts {
+        let MountSource::Bind(folder) = &lost.source else { continue };
+        if lost.is_read_only() {
+            continue;
+        }
+
+        let is_replaced = match mounts.get(&path) {
+            Some(other) => other.source != lost.source && !other.is_read_only(),
+            None => volumes.iter().any(|volume| {
+                volume.written_path() == Some(&path) && starts_empty(observed, target, volume)
+            }),
+        };
+        if is_replaced {
+            let (group, old) = (new.group.clone(), folder.clone());
+            return Some(EmptyData::OtherFolder { group, old, path });
         }
     }
     None

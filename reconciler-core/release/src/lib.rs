@@ -34,7 +34,7 @@ mod written;
 pub use self::{
     atomic::{failed_release, going_back_together, jobs_released_with},
     callers::{stale_callers, with_restarts},
-    empty_data::{EmptyData, emptied_secret, empty_data},
+    empty_data::{EmptyData, dropped_volumes, emptied_secret, empty_data},
     findings::{gets_new_nodes, harmful_findings},
     migrated::{
         jobs_done_on, migrated_release, undone_by, undone_migrations, with_migrations_repeated,

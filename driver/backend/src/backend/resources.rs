@@ -100,6 +100,14 @@ impl ResourceHandler for Guarded {
         handler.watch(&own)
     }
 
+    fn is_empty<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let Ok((handler, own)) = self.inner(call) else { return false };
+            let began = Instant::now();
+            handler.is_empty(&own).await && self.vouch_for(call, began).await.is_ok()
+        })
+    }
+
     fn route<'a>(
         &'a self,
         run: Uuid,

@@ -18,4 +18,4 @@ mod schedules;
 mod supply;
 mod written;
 
-pub use written::written_files;
+pub use written::{survey_files, written_files};

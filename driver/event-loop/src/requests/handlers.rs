@@ -88,9 +88,8 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         let (found, warnings) = looked_up.await.map_err(interrupted)?;
         job.add_warnings(warnings);
         job.set_images(found)?;
-        job.add_warnings(
-            driver_controller::snapshot::written_files(job.replaced_nodes(), &access.providers())
-                .await,
+        job.set_surveyed(
+            driver_controller::snapshot::survey_files(job.survey(), &access.providers()).await,
         );
 
         let (sender, verdicts) = oneshot::channel();
@@ -222,12 +221,12 @@ pub(crate) fn check_prerequisite(
                 if reads_files { drop(spawn_blocking(finish)) } else { finish() }
             });
         }
-        MissingPrerequisite::Files { nodes, checked } => {
+        MissingPrerequisite::Files { survey, checked } => {
             let providers = cx.dispatcher.access().providers();
             #[expect(clippy::disallowed_methods, reason = "each provider has its own timeout")]
             task::spawn(async move {
                 let written =
-                    Some(driver_controller::snapshot::written_files(nodes, &providers).await);
+                    Some(driver_controller::snapshot::survey_files(survey, &providers).await);
                 send(Ok(Checks { written, ..checked }));
             });
         }

@@ -18,7 +18,9 @@ use reconciler_core::{
     drift::{Drift, classify},
     fold::Fact,
     hazard::Allowed,
-    id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
+    id::{
+        Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName, ResourceId, ResourceName,
+    },
     observed::ClusterState,
     orphan::Claim,
     plan::{
@@ -26,6 +28,7 @@ use reconciler_core::{
         Scope, image_needs, project, project_run, unlisted_provider,
     },
     release,
+    resource::ResourceRecord,
     run::RunDecision,
     supply::ImageVerdict,
     time::Timestamp,
@@ -51,7 +54,7 @@ use super::{
     to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
     unchecked::Unchecked,
     update_control::pauses,
-    written,
+    written::{self, Survey, Surveyed},
 };
 use crate::{
     capacity::{self, Declared},
@@ -105,6 +108,10 @@ pub struct PlanJob {
     sets_variables: bool,
     /// Set if files outside volumes refuse the plan. It has the checks that the user overrides.
     files_guard: Option<Allowed>,
+    /// The volumes that refuse the plan unless they have no data.
+    dropped_volumes: BTreeSet<ResourceName>,
+    /// The files that were found for the plan's view.
+    surveyed: Surveyed,
     /// True for a rollback.
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
@@ -172,17 +179,35 @@ impl PlanJob {
         self
     }
 
-    /// The nodes whose files the plan names. Their reports are warnings.
-    pub fn replaced_nodes(&self) -> written::Nodes {
-        match self.rights {
-            Rights::Full => written::nodes(&self.cluster, &self.target, release::starts_afresh),
-            Rights::ReadOnly => written::Nodes::new(),
+    /// The nodes and the volumes to look at before [`Self::view`].
+    pub fn survey(&self) -> Survey {
+        let run = (self.target.uuid, self.target.run.clone());
+        let mut survey =
+            Survey { run, fence: self.fence, nodes: written::Nodes::new(), volumes: Vec::new() };
+        if self.rights == Rights::ReadOnly {
+            return survey;
         }
+
+        survey.nodes = written::nodes(&self.cluster, &self.target, release::starts_afresh);
+        for name in &self.dropped_volumes {
+            let record = self.cluster.resource(&ResourceId::volume(name.clone()));
+            survey.volumes.extend(record.map(|record| ResourceRecord::clone(record)));
+        }
+        survey
     }
 
-    fn check_files(&self, reports: &[Warning]) -> Result<(), Refusal> {
+    pub fn set_surveyed(&mut self, surveyed: Surveyed) {
+        self.surveyed = surveyed;
+    }
+
+    fn check_files(&self, surveyed: &Surveyed) -> Result<(), Refusal> {
+        if !self.dropped_volumes.is_empty() {
+            let shapes = [&*self.base, &*self.target];
+            hazards::check_data(&self.cluster, shapes, &surveyed.volumes_without_data)?;
+        }
+
         let Some(allowed) = self.files_guard else { return Ok(()) };
-        written::check(reports, &self.cluster, &self.target, allowed)
+        written::check(&surveyed.reports, &self.cluster, &self.target, allowed)
     }
 
     pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
@@ -221,12 +246,12 @@ impl PlanJob {
         }
 
         // This comes last, because a node may write its first file while a question is open or a setup runs.
-        if self.files_guard.is_some() {
-            let nodes = self.replaced_nodes();
+        if self.files_guard.is_some() || !self.dropped_volumes.is_empty() {
+            let survey = self.survey();
             match &checked.written {
-                Some(reports) => self.check_files(reports)?,
-                None if nodes.is_empty() => {}
-                None => return Ok(Approval::Needs(MissingPrerequisite::Files { nodes, checked })),
+                Some(surveyed) => self.check_files(surveyed)?,
+                None if survey.is_empty() => {}
+                None => return Ok(Approval::Needs(MissingPrerequisite::Files { survey, checked })),
             }
         }
 
@@ -347,7 +372,7 @@ impl PlanJob {
     pub fn view(&self) -> Result<Plan, Refusal> {
         let plan = self.plan()?;
         let demanded = self.demanded(&plan)?;
-        self.check_files(&self.warnings)?;
+        self.check_files(&self.surveyed)?;
         let mut secrets = self.needs(&plan);
         let mut unchecked = self.unchecked.clone();
         if self.rights == Rights::ReadOnly {
@@ -426,7 +451,7 @@ impl PlanJob {
         }
         release_notes::add_retries(&mut view, &self.retries);
         release_notes::add_changed_links(&mut view, [&self.base, &self.target], goes_back);
-        written::add_notes(&mut view, &self.warnings, &self.cluster, &self.target);
+        written::add_notes(&mut view, &self.surveyed.reports, &self.cluster, &self.target);
         view.empty &=
             self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();
         // A recovery changes its operation even if no step follows.
@@ -541,7 +566,7 @@ impl Planner {
         state.refuse_during_rollback(edit, &target)?;
         state.refuse_while_expired(change, now)?;
         state.refuse_older_commit(edit)?;
-        hazards::check(edit, state.cluster, [state.shape, &target])?;
+        let dropped_volumes = hazards::check(edit, state.cluster, [state.shape, &target])?;
         let options =
             if let Edit::File { shape, .. } = edit { Some(&shape.origin().options) } else { None };
         let is_deploy =
@@ -602,6 +627,8 @@ impl Planner {
             named: coverage::named_groups(state, edit),
             coverage: OnceLock::new(),
             files_guard: files_guard(edit),
+            dropped_volumes,
+            surveyed: Surveyed::default(),
             sets_variables: matches!(edit, Edit::Variables(_)),
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),

@@ -1,10 +1,13 @@
 //! The work on images, secrets, backups and written files that runs outside the event loop before a plan is
 //! confirmed.
 
-use executor_plugin::Warning;
 use reconciler_core::id::PlanHash;
 
-use super::{images::Images, secrets::SecretNeeds, written::Nodes};
+use super::{
+    images::Images,
+    secrets::SecretNeeds,
+    written::{Survey, Surveyed},
+};
 
 /// The progress of those checks for one confirmation.
 #[derive(Debug, Default)]
@@ -15,8 +18,8 @@ pub struct Checks {
     pub is_complete: bool,
     /// The hash of the confirmed plan, once its machines are prepared. Nothing makes it stale any more.
     pub prepared: Option<PlanHash>,
-    /// The reports on the files that the replaced nodes wrote, once they were asked.
-    pub written: Option<Vec<Warning>>,
+    /// The files of the replaced nodes and the dropped volumes, once they were asked.
+    pub written: Option<Surveyed>,
 }
 
 /// The check that a confirmation needs next.
@@ -27,6 +30,6 @@ pub enum MissingPrerequisite {
     /// The plan is approved. Lock these images, and check that these secrets are readable.
     /// If `backs_up`, also back up the journal, because the plan lowers its retention.
     LockAndSecrets { images: Images, secrets: SecretNeeds, backs_up: bool },
-    /// All else is done. Ask these nodes for their files, and add the reports to `checked`.
-    Files { nodes: Nodes, checked: Checks },
+    /// All else is done. Carry `survey` out, and add its result to `checked`.
+    Files { survey: Survey, checked: Checks },
 }

@@ -5,7 +5,8 @@ use std::{
     io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
 };
 
 use bollard::{
@@ -50,8 +51,8 @@ pub(crate) struct NamedVolumes {
     pub(super) engine: Engine,
     state_dir: PathBuf,
     fence: Arc<RecordedFence>,
-    /// The engine's disk usage, which is slow to compute and covers all volumes.
-    usage: OnceLock<Value>,
+    /// The engine's disk usage, which is slow to compute and covers all volumes, and when it was read.
+    usage: Mutex<Option<(Instant, Value)>>,
 }
 
 /// Waits for a request on a blocking thread.
@@ -86,7 +87,7 @@ impl NamedVolumes {
             engine: Engine::new(engine.host.clone()),
             state_dir: state_dir.to_owned(),
             fence,
-            usage: OnceLock::new(),
+            usage: Mutex::new(None),
         }
     }
 
@@ -247,8 +248,17 @@ impl VolumeBackend for NamedVolumes {
     }
 
     fn size(&self, part: Part<'_>) -> Option<u64> {
-        let read = || self.get("/system/df?type=volume".to_owned()).unwrap_or_default();
-        let (usage, name) = (self.usage.get_or_init(read), engine_name(part));
+        /// Long enough for the volumes of one listing to share a request.
+        const FRESH: Duration = Duration::from_secs(1);
+
+        let mut known = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        known.take_if(|(read_at, _)| read_at.elapsed() > FRESH);
+        let (_, usage) = known.get_or_insert_with(|| {
+            let usage = self.get("/system/df?type=volume".to_owned()).unwrap_or_default();
+            (Instant::now(), usage)
+        });
+
+        let name = engine_name(part);
         let found = usage["Volumes"].as_array()?.iter().find(|volume| volume["Name"] == name)?;
         found["UsageData"]["Size"].as_u64()
     }

@@ -6,4 +6,4 @@ mod survey;
 
 pub use notes::after_first_deploy;
 pub(super) use notes::{add_notes, check};
-pub use survey::{Nodes, nodes};
+pub use survey::{Nodes, Survey, Surveyed, nodes};

@@ -1,17 +1,41 @@
-//! Chooses the nodes to ask for their files, and sums up the reports by group.
+//! Chooses the nodes and the volumes to ask for their files, and sums up the reports by group.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use executor_plugin::{ContainerFiles, KeptPath, Replaced, Warning, Written, WrittenFiles};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
-    id::{GroupId, LogicalNodeId, ProviderName, ResourceName},
+    id::{Fence, GroupId, LogicalNodeId, ProviderName, ResourceName, RunName, Uuid},
     observed::{ClusterState, NodeRecord},
     release,
+    resource::ResourceRecord,
 };
 
 /// The nodes to ask, by provider.
 pub type Nodes = BTreeMap<ProviderName, Vec<Replaced>>;
+
+/// The places whose files decide whether a change would lose data.
+#[derive(Debug)]
+pub struct Survey {
+    pub run: (Uuid, RunName),
+    pub fence: Fence,
+    pub nodes: Nodes,
+    pub volumes: Vec<ResourceRecord>,
+}
+
+impl Survey {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.nodes.is_empty() && self.volumes.is_empty()
+    }
+}
+
+/// The result of a [`Survey`].
+#[derive(Debug, Default)]
+pub struct Surveyed {
+    /// The files that the nodes wrote outside their volumes.
+    pub reports: Vec<Warning>,
+    pub volumes_without_data: BTreeSet<ResourceName>,
+}
 
 /// The nodes that may have written files, and that are `wanted` given their group in `target`.
 pub fn nodes(

@@ -73,6 +73,12 @@ pub trait ResourceHandler: Send + Sync {
         None
     }
 
+    /// For a volume: true if a look at it has just found no data. False if that is unknown.
+    #[doc(hidden)]
+    fn is_empty<'a>(&'a self, _call: &'a ResourceCall) -> BoxFuture<'a, bool> {
+        Box::pin(std::future::ready(false))
+    }
+
     /// For a provider's own services: each of the run's resources that exists but lacks something, with the
     /// reason. `None` if that is unknown.
     #[doc(hidden)]

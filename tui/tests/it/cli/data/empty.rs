@@ -50,6 +50,25 @@ fn a_renamed_volume_is_refused_until_the_user_allows_it() {
 }
 
 #[test]
+fn a_volume_without_data_may_be_dropped() {
+    let idle = |volume: &str| {
+        format!(
+            "[volume.{volume}]\n[group.db]\nboot.command = 'sleep 600'\nboot.settle = '50ms'
+             boot.volumes = ['{volume}']\nboot.env.DIR = '{{volume:{volume}}}'
+             policy.update.observation = '0s'"
+        )
+    };
+    let world = World::new(&idle("first"));
+    world.expect(0, &["up", "--yes"]);
+
+    world.write(&idle("second"));
+    world.expect(0, &["up", "--yes"]);
+
+    world.expect(0, &["exec", "db-0", "--", "sh", "-c", "echo row >$DIR/rows"]);
+    assert_refused(&world, &idle("third"), "the empty volume `third` in place of `second`");
+}
+
+#[test]
 fn slot_data_is_not_dropped_by_a_new_name_or_another_place() {
     let world = World::new(&store("db", "{data}", ""));
     world.expect(0, &["up", "--yes"]);

@@ -32,6 +32,11 @@ impl ContainerMount {
         Self { source, options }
     }
 
+    #[doc(hidden)]
+    pub fn is_read_only(&self) -> bool {
+        self.options.iter().any(|option| option == "ro")
+    }
+
     pub(super) fn stored(&self) -> String {
         let head: &[&str] = match &self.source {
             MountSource::Bind(source) => &["bind", source],

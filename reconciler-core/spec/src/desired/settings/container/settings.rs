@@ -111,7 +111,7 @@ impl ContainerSettings {
     /// True if the container may write to a path of its host.
     pub fn has_writable_bind(&self) -> bool {
         let mut binds = self.mounts.values().filter(|it| matches!(it.source, MountSource::Bind(_)));
-        binds.any(|bind| bind.options.iter().all(|option| option != "ro"))
+        binds.any(|bind| !bind.is_read_only())
     }
 
     /// The settings that are stored under one key each.
