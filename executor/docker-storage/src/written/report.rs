@@ -18,7 +18,7 @@ use super::{
 use crate::{Storage, volume::wait};
 
 /// The time for all containers, since a plan waits.
-const TIMEOUT: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_mins(1);
 /// The time to measure the files of one. The engine runs no command in it meanwhile.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(3);
 /// This many bytes are read even after that time. A busy engine can use it up before it sends any.
@@ -33,16 +33,23 @@ pub async fn of_nodes(storage: &Arc<Storage>, nodes: Vec<Replaced>) -> Vec<Warni
     reports.buffered(CONCURRENCY).flat_map(stream::iter).collect().await
 }
 
-async fn of_node(storage: Arc<Storage>, node: Replaced, limit: Instant) -> [Warning; 2] {
+async fn of_node(storage: Arc<Storage>, node: Replaced, limit: Instant) -> Vec<Warning> {
     let asked = node.clone();
     let task = spawn_blocking(move || measure(&storage, &asked, limit));
     let measured = async { tokio::time::timeout_at(limit.into(), task).await?? };
 
-    let (files, databases) = measured.await.unwrap_or_else(|error: io::Error| {
-        tracing::warn!(%error, slot = %node.request.slot, "cannot list the files of a container");
-        (ContainerFiles { is_partial: true, ..ContainerFiles::default() }, WrittenFiles::default())
-    });
-    [node.report(Written::InContainer(files)), node.report(Written::Databases(databases))]
+    match measured.await {
+        Ok((files, databases)) => {
+            vec![
+                node.report(Written::InContainer(files)),
+                node.report(Written::Databases(databases)),
+            ]
+        }
+        Err::<_, io::Error>(error) => {
+            tracing::warn!(%error, slot = %node.request.slot, "cannot list the files of a container");
+            vec![node.report(Written::Unknown)]
+        }
+    }
 }
 
 /// Returns the container's files, and the databases among them that get no volume.

@@ -13,8 +13,9 @@ use tokio::time::{Instant, timeout_at};
 use super::exec::{self, Command};
 use crate::{context::Cluster, lease::identity::pod_name};
 
-/// The time for all Pods, since a plan waits.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// The time to list the files of all Pods, since a plan waits.
+const FILES_TIMEOUT: Duration = Duration::from_secs(30);
+const LISTENERS_TIMEOUT: Duration = Duration::from_secs(5);
 const CONCURRENCY: usize = 8;
 /// Replicas write to the same places, so a few of each group are enough.
 const ASKED_PER_GROUP: usize = 3;
@@ -39,7 +40,7 @@ const FIND: [&str; 13] = [
 ];
 
 pub(crate) async fn of_nodes(cluster: &Cluster, nodes: Vec<Replaced>) -> Vec<Warning> {
-    let limit = Instant::now() + TIMEOUT;
+    let limit = Instant::now() + FILES_TIMEOUT;
     let mut reports = Vec::new();
     for group in nodes.chunk_by(|one, next| one.request.slot.group == next.request.slot.group) {
         for node in group.iter().take(ASKED_PER_GROUP) {
@@ -53,6 +54,11 @@ pub(crate) async fn of_nodes(cluster: &Cluster, nodes: Vec<Replaced>) -> Vec<War
 async fn of_node(cluster: &Cluster, node: &Replaced, limit: Instant) -> Vec<Warning> {
     let Some(pod) = node.lease.as_ref().map(pod_name) else { return Vec::new() };
     let listing = output(cluster, pod, &FIND, limit).await;
+    // A part of the listing would hide the files that come later.
+    if Instant::now() >= limit {
+        return vec![node.report(Written::Unknown)];
+    }
+
     let listing = String::from_utf8_lossy(&listing);
     let is_wanted =
         |line: &&str| line.split_once(' ').is_some_and(|(_, path)| !node.gives_up(Path::new(path)));
@@ -98,7 +104,7 @@ async fn databases(cluster: &Cluster, pod: &str, listing: &str, limit: Instant) 
 /// `None` if the image has no `cat`.
 pub(crate) async fn listeners(cluster: &Cluster, pod: &str) -> Option<Vec<SocketAddr>> {
     let argv = ["cat", "/proc/net/tcp", "/proc/net/tcp6"];
-    let tables = output(cluster, pod, &argv, Instant::now() + TIMEOUT).await;
+    let tables = output(cluster, pod, &argv, Instant::now() + LISTENERS_TIMEOUT).await;
     let tables = String::from_utf8_lossy(&tables);
     tables.contains("local_address").then(|| executor_os::listeners::parse(tables.lines()))
 }
