@@ -35,6 +35,11 @@ impl Publisher {
         &self.driver
     }
 
+    /// See `Driver::temporary`. Later snapshots inherit the mark.
+    pub(crate) fn mark_temporary(&self) {
+        self.sender.send_modify(|snapshot| Arc::make_mut(snapshot).is_temporary = true);
+    }
+
     pub(crate) const fn mark_stale(&mut self) {
         self.is_stale = true;
     }
@@ -54,7 +59,8 @@ impl Publisher {
         self.sender = watch::Sender::new(last);
     }
 
-    pub(crate) fn publish(&self, snapshot: Snapshot) {
+    pub(crate) fn publish(&self, mut snapshot: Snapshot) {
+        snapshot.is_temporary = self.sender.borrow().is_temporary;
         self.sender.send_replace(Arc::new(snapshot));
     }
 }

@@ -211,6 +211,9 @@ pub struct Features {
     /// True if the run has domains, and no gateway serves them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_site_down: bool,
+    /// True if the driver exits with the command that started it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_driver_temporary: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<HostView>,
     /// By service, and then with the newest release first.

@@ -130,6 +130,14 @@ impl Driver {
         self
     }
 
+    /// Tells clients that this driver exits with its command, so that they do not leave the run to it.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn temporary(self) -> Self {
+        self.event_loop.mark_temporary();
+        self
+    }
+
     /// Makes a change of the watched file wait for a confirmation, unless the file says
     /// `confirm = "auto"`. Call it after [`Self::watching`].
     #[must_use]

@@ -47,7 +47,7 @@ impl Session {
         if let Some(link) = context.attached().await? {
             return Ok(Self { link, own: OwnDriver(None) });
         }
-        Ok(Self::embed(context, context.take(begin, pace)?))
+        Ok(Self::embed(context, context.take(begin, pace)?.temporary()))
     }
 
     /// Starts the embedded driver of a console. It reports edits of the file, and applies none.

@@ -150,6 +150,7 @@ fn features_of(
         missing_files: snapshot.missing_files(),
         problems: problem::present(snapshot.cluster(), snapshot.shape(), now),
         is_site_down: problem::is_site_down(snapshot.cluster()),
+        is_driver_temporary: snapshot.is_temporary,
         hosts: snapshot.hosts(),
         traffic: match &snapshot.gateways {
             Some(gateways) => traffic::read(gateways, snapshot.shape(), now),

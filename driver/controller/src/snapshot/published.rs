@@ -88,6 +88,9 @@ pub struct Snapshot {
     /// True while a request waits for a listing or an inspection.
     #[doc(hidden)]
     pub has_waiting_plans: bool,
+    /// True if the driver exits with the command that started it.
+    #[doc(hidden)]
+    pub is_temporary: bool,
     /// True once every provider has been observed.
     #[doc(hidden)]
     pub observed: bool,
@@ -138,6 +141,7 @@ impl Snapshot {
             verifying: false,
             unconfirmed: Vec::new(),
             has_waiting_plans: false,
+            is_temporary: false,
             observed: false,
             driving: false,
             totals: recorder.totals().clone(),

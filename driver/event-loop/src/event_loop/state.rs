@@ -147,6 +147,11 @@ impl EventLoop {
         self.reload.ask_first();
     }
 
+    /// See `Driver::temporary`.
+    pub fn mark_temporary(&self) {
+        self.publisher.mark_temporary();
+    }
+
     /// See `Driver::following_only_if_auto`.
     pub const fn follow_only_if_auto(&mut self) {
         self.reload.follow_only_if_auto();

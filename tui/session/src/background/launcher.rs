@@ -13,9 +13,11 @@ use std::{
     time::Duration,
 };
 
+use driver_api::RequestError;
 use driver_client::DriverClient;
 use driver_config::absolute_path;
 use driver_controller::StartMode;
+use driver_protocol::query;
 use serde_json::Value;
 use tokio::process::{Child, Command};
 
@@ -40,6 +42,17 @@ pub enum Starter {
     Driver,
     /// A command that changes the run, such as `up`. Its driver applies no save by default.
     Change,
+}
+
+/// The process ID of the driver, unless it is a temporary one.
+async fn lasting_pid(link: &DriverClient) -> Result<Option<u32>, RequestError> {
+    let view = link.run_view(None).await?;
+
+    // A driver that watches a file stays. So does that of another program, which may have none.
+    if view.file.is_none() && link.query(query::Features).await?.is_driver_temporary {
+        return Ok(None);
+    }
+    Ok(Some(view.driver.as_ref().map_or(0, |driver| driver.pid)))
 }
 
 /// Starts background drivers for one command.
@@ -97,13 +110,10 @@ impl Launcher {
     ) -> Result<(DriverClient, u32), Failure> {
         loop {
             let link = self.connect(context, StartMode::Driving, pace).await?;
-            match link.run_view(None).await {
-                // A temporary driver does not watch the file.
-                Ok(view) if view.file.is_some() => {
-                    return Ok((link, view.driver.as_ref().map_or(0, |driver| driver.pid)));
-                }
+            match lasting_pid(&link).await {
+                Ok(Some(pid)) => return Ok((link, pid)),
                 Err(error) if !is_gone(&error) => return Err(error.into()),
-                Ok(_) | Err(_) => tokio::time::sleep(POLL_PERIOD * 10).await,
+                Ok(None) | Err(_) => tokio::time::sleep(POLL_PERIOD * 10).await,
             }
         }
     }
