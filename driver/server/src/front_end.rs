@@ -18,6 +18,7 @@ use executor_remote::link::NoBinary;
 use executor_secret::variables::OwnedVariables;
 use reconciler_core::{
     desired::ClusterShape,
+    hazard::Allowed,
     id::{RunName, Uuid},
     time::Millis,
 };
@@ -104,6 +105,9 @@ pub trait OpenRun {
     fn resolved(&self) -> Option<&Resolved>;
     fn inputs(&self) -> &Inputs;
     fn is_in_etcd(&self) -> bool;
+
+    /// The checks that the command overrides.
+    fn allowed(&self) -> Allowed;
 
     /// The live shape.
     fn applied(&self) -> Option<&ClusterShape>;

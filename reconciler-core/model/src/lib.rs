@@ -26,7 +26,7 @@ pub use reconciler_spec::desired;
 pub use reconciler_spec::supply;
 pub use reconciler_state::{certificate, fold, observed, run_record, saga};
 use reconciler_value::money;
-pub use reconciler_value::{canonical, hold, id, limits, redact, time, util::tree};
+pub use reconciler_value::{canonical, hazard, hold, id, limits, redact, time, util::tree};
 
 pub mod release {
     //! The code and the values of a release.

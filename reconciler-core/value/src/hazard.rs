@@ -42,8 +42,12 @@ pub enum Hazard {
     NewerRelease,
     /// A source or a build context has a private key or a private env file.
     PrivateFile,
+    /// A checkout that has never deployed a `file:` secret would replace the server's value.
+    ReplacedSecret,
     /// A mount is not the folder that it seems to be, or is shared with other runs.
     SharedMount,
+    /// Nothing would notice that the pages of a release fail.
+    UnjudgedRelease,
     /// A word in braces looks like a misspelt placeholder.
     UnknownPlaceholder,
     /// A budget would limit nothing, because a provider has no prices.
@@ -54,7 +58,7 @@ pub enum Hazard {
 
 impl Hazard {
     /// Every hazard, in the order of the codes.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 20] = [
         Self::BorrowedSecrets,
         Self::ChangedVariable,
         Self::DataNotKept,
@@ -69,7 +73,9 @@ impl Hazard {
         Self::MissingAssets,
         Self::NewerRelease,
         Self::PrivateFile,
+        Self::ReplacedSecret,
         Self::SharedMount,
+        Self::UnjudgedRelease,
         Self::UnknownPlaceholder,
         Self::UnpricedBudget,
         Self::Unsupervised,
@@ -101,7 +107,9 @@ impl Hazard {
             Self::MissingAssets => "missing-assets",
             Self::NewerRelease => "newer-release",
             Self::PrivateFile => "private-file",
+            Self::ReplacedSecret => "replaced-secret",
             Self::SharedMount => "shared-mount",
+            Self::UnjudgedRelease => "unjudged-release",
             Self::UnknownPlaceholder => "unknown-placeholder",
             Self::UnpricedBudget => "unpriced-budget",
             Self::Unsupervised => "unsupervised",

@@ -17,7 +17,10 @@ use driver_server::{
 };
 use executor_plugin::{Stage, StageSink};
 use executor_util::mutex::locked;
-use reconciler_core::desired::ClusterShape;
+use reconciler_core::{
+    desired::ClusterShape,
+    hazard::{Allowed, Hazard},
+};
 use tui_session::{
     args::global::Global,
     context::Context,
@@ -79,6 +82,10 @@ impl OpenRun for Opened {
 
     fn inputs(&self) -> &Inputs {
         &self.0.config.inputs
+    }
+
+    fn allowed(&self) -> Allowed {
+        Hazard::ALL.into_iter().filter(|hazard| self.0.config.allows(*hazard)).collect()
     }
 
     fn is_in_etcd(&self) -> bool {

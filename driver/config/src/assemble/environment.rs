@@ -38,9 +38,8 @@ pub(super) struct Environment {
 #[derive(Clone, Default)]
 struct Borrowed {
     span: Range<usize>,
-    /// The secrets, and the URLs. One without a password leads to that run's database all the same.
-    private: BTreeSet<String>,
-    others: BTreeSet<String>,
+    /// Secret or not: a plain host name leads to that run's database all the same.
+    names: BTreeSet<String>,
 }
 
 impl Filler {
@@ -120,45 +119,36 @@ impl Filler {
             else {
                 continue;
             };
-            let value = variables.in_files(part).and_then(|variable| variable.value.as_ref().ok());
-            let is_url = value.is_some_and(|value| value.contains("://"));
-            match how {
-                Use::Referenced => borrowed.private.insert(part.to_owned()),
-                Use::Copied if is_url => borrowed.private.insert(part.to_owned()),
-                Use::Copied => borrowed.others.insert(part.to_owned()),
-                Use::Tested => continue,
-            };
+            if how != Use::Tested {
+                borrowed.names.insert(part.to_owned());
+            }
         }
     }
 
-    /// Refuses the secrets and URLs that this run takes from the env files of another run, and warns of
-    /// the other variables. A run on a server that `is_seeded` reads no further env file.
+    /// Refuses the variables that this run takes from the env files of another run. A run on a server
+    /// that `is_seeded` reads no further env file.
     pub(super) fn report_borrowed(&self, is_seeded: bool, out: &mut Report) {
-        for (path, Borrowed { span, private, others }) in &self.environment.borrowed {
+        for (path, Borrowed { span, names }) in &self.environment.borrowed {
+            if names.is_empty() {
+                continue;
+            }
+
             let own = if is_seeded {
                 "give this run its own with `env set`"
             } else {
                 "set them in a file of this run, and pass that with --env-file"
             };
-            let problem = |names: BTreeSet<String>| {
-                let names = Vec::from_iter(names).join(", ");
-                let message =
-                    format!("this run takes {names} from {path}, the env file of another run");
-                let hint = format!("{own}; to share them, pass --env-file {path} first");
-                Diagnostic::new(span.clone(), message).hint(hint)
-            };
+            let names = Vec::from_iter(names.clone()).join(", ");
+            let message =
+                format!("this run takes {names} from {path}, the env file of another run");
+            let hint = format!("{own}; to share them, pass --env-file {path} first");
+            let problem = Diagnostic::new(span.clone(), message).hint(hint);
 
             // A checkout without the file deploys the values that the run has already.
-            let mut warned = others.clone();
-            let refused = private - others;
-            if !self.base_dir.join(path).exists() {
-                warned.extend(refused);
-            } else if !refused.is_empty() {
-                out.refuse(Hazard::BorrowedSecrets, problem(refused));
-            }
-
-            if !warned.is_empty() {
-                out.warn(problem(warned));
+            if self.base_dir.join(path).exists() {
+                out.refuse(Hazard::BorrowedSecrets, problem);
+            } else {
+                out.warn(problem);
             }
         }
     }

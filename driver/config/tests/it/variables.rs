@@ -267,12 +267,12 @@ fn an_env_file_of_the_command_line_reaches_the_nodes() {
 }
 
 #[test]
-fn another_run_is_refused_the_secrets_and_urls_of_the_base_file() {
+fn another_run_is_refused_the_values_of_the_base_file() {
     for (line, own_line, is_refused) in [
         ("API_TOKEN=live-7f3a", "", true),
         ("DATABASE_URL=postgres://db.test/production", "", true),
         ("DATABASE_URL=postgres://db.test/production", "DATABASE_URL=postgres://db.test/b", false),
-        ("LOG_LEVEL=info", "", false),
+        ("DB_HOST=db.test", "", true),
     ] {
         let mut project = Project::new("", "boot.command = 'run'\nboot.env_file = '.env'", &[])
             .with_overlay("run = 'staging'")

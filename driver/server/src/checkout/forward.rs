@@ -487,6 +487,7 @@ impl Checkout {
         }
         if let Location::On(server) = &from {
             super::variables::refuse_unsent(&context, &server.greeting.variables, reset)?;
+            super::variables::refuse_rival_secret(&context, reset)?;
         }
 
         let providers = &context.loaded().providers;

@@ -14,7 +14,7 @@ use executor_secret::{
 };
 use reconciler_core::{
     desired::{ClusterShape, SecretRef},
-    hazard::Hazard,
+    hazard::{Allowed, Hazard},
     tree::CollectTree as _,
 };
 
@@ -91,8 +91,13 @@ pub(super) fn read(
         changes: if known.is_seeded { known.stored.changes.clone() } else { Vec::new() },
     };
     command.node_secrets = &code::all_secrets(shape) - &next.of_driver;
-    command.secrets =
-        read_secrets(&command.node_secrets | &next.of_driver, &base, &owner, &mut next);
+    command.secrets = read_secrets(
+        &command.node_secrets | &next.of_driver,
+        &base,
+        &owner,
+        context.allowed(),
+        &mut next,
+    );
 
     let ignored = owner.deploy_files(&base, &next.wiring.files(), &mut next.values);
     for (path, names) in
@@ -154,6 +159,33 @@ pub(super) fn refuse_unsent(
     let next_step =
         format!("send that with {}", commands_for(&unsent, &known.stored).join(" and "));
     Err(Refusal::hazard(Hazard::ChangedVariable, message, Vec::new(), &next_step).into())
+}
+
+/// Refuses a deploy from a new clone whose `file:` secret is not the server's, until the user chooses one.
+pub(super) fn refuse_rival_secret(context: &Context, flags: ResetFlags) -> Outcome {
+    let Some(file) = context.resolved() else { return Ok(()) };
+    let Some(owner) = &file.driver.owner else { return Ok(()) };
+    if flags.allows(Hazard::ReplacedSecret) || flags.allows(Hazard::ChangedVariable) {
+        return Ok(());
+    }
+
+    for secret in code::all_secrets(&file.loaded.shape).union(&file.driver.secrets) {
+        if matches!(secret, SecretRef::File(_))
+            && let Some(value) =
+                SecretValues::read([secret.clone()], &context.base_dir()).value_of(secret)
+            && owner.is_rival_secret(&secret.to_string(), value)
+        {
+            let message = format!(
+                "this checkout would replace the server's {secret}, which it has never deployed"
+            );
+            let next_step =
+                "if yours is only for this machine, add `--allow changed-variable` once";
+            return Err(
+                Refusal::hazard(Hazard::ReplacedSecret, message, Vec::new(), next_step).into()
+            );
+        }
+    }
+    Ok(())
 }
 
 /// The commands that send `unsent`. They show no value. Each that may be a secret is read from stdin.
@@ -226,6 +258,7 @@ fn read_secrets(
     mut references: BTreeSet<SecretRef>,
     base: &Path,
     owner: &Arc<OwnedVariables>,
+    allowed: Allowed,
     next: &mut StoredVariables,
 ) -> SecretValues {
     let of_run = SecretValues::read_owned(&references, base, owner);
@@ -234,7 +267,7 @@ fn read_secrets(
     // A command asks a secret manager, which is never out of date.
     for secret in references.into_iter().filter(|secret| secret.command().is_none()) {
         if let Some(value) = secrets.value_of(&secret)
-            && !owner.deploy_secret(&secret.to_string(), value, &mut next.values)
+            && !owner.deploy_secret(&secret.to_string(), value, allowed, &mut next.values)
         {
             secrets.insert(secret, Err("the run has another value than this checkout".to_owned()));
         }

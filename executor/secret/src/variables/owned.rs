@@ -10,6 +10,7 @@ use std::{
 };
 
 use reconciler_model::{
+    hazard::{Allowed, Hazard},
     id::RevisionDigest,
     redact::MARK,
     release::{KeptVariable, Offer},
@@ -522,6 +523,20 @@ impl OwnedVariables {
             && self.offer(reference, &self.run.secrets, digest(reference, value), last).is_unsent()
     }
 
+    /// True if a checkout that has never deployed the `file:` secret `reference` has another `value` than
+    /// a seeded run. That may be a rotation, or a developer's own key.
+    pub fn is_rival_secret(&self, reference: &str, value: &str) -> bool {
+        let is_known = self.deployed(None).is_some_and(|own| own.secrets.contains_key(reference));
+        let offer = self.offer(reference, &self.run.secrets, digest(reference, value), None);
+        let differs = offer.of_run.is_some() && offer.of_run != offer.of_checkout;
+
+        self.seed.is_done
+            && reference.starts_with("file:")
+            && !is_known
+            && differs
+            && offer.is_taken()
+    }
+
     /// Records in `next` that the checkout deploys the env `files`. Returns, by file, the variables for
     /// which the run keeps its own state.
     ///
@@ -580,7 +595,13 @@ impl OwnedVariables {
 
     /// Records in `next` that the checkout has `value` for a secret of a file or of its shell. Returns
     /// false if the run keeps its own.
-    pub fn deploy_secret(&self, reference: &str, value: &str, next: &mut RunVariables) -> bool {
+    pub fn deploy_secret(
+        &self,
+        reference: &str,
+        value: &str,
+        allowed: Allowed,
+        next: &mut RunVariables,
+    ) -> bool {
         let (Some(checkout), Some(offered)) = (&self.checkout, digest(reference, value)) else {
             return true;
         };
@@ -590,6 +611,10 @@ impl OwnedVariables {
         // `env` cannot change the content of a `file:`, so that still follows the checkouts.
         if reference.starts_with("env:") && self.was_seeded_by_shell(reference) {
             return self.run.secrets.get(reference) == Some(&offered);
+        }
+
+        if self.is_rival_secret(reference, value) && !allowed.contains(Hazard::ReplacedSecret) {
+            return false;
         }
 
         let last = self.deployed(None).map(|deployed| &deployed.secrets);
@@ -747,7 +772,7 @@ mod tests {
     fn a_secret_that_has_changed_in_the_shell_is_unsent() {
         let mut run = RunVariables::default();
         let (_dir, first) = checkout_with(&run, "ada", "", Seed::default());
-        assert!(first.deploy_secret("env:KEY", "first", &mut run));
+        assert!(first.deploy_secret("env:KEY", "first", Allowed::NONE, &mut run));
 
         for (checkout, value, is_unsent) in
             [("ada", "first", false), ("ada", "second", true), ("new", "second", false)]
@@ -755,6 +780,26 @@ mod tests {
             let (_dir, owned) = checkout_with(&run, checkout, "", seeded());
             assert_eq!(owned.is_unsent_secret("env:KEY", value), is_unsent, "{checkout}: {value}");
         }
+    }
+
+    #[test]
+    fn the_file_secret_of_a_new_clone_is_sent_only_if_allowed() {
+        let mut run = RunVariables::default();
+        let mut deploy = |checkout, value, allowed| {
+            let (_dir, owned) = checkout_with(&run, checkout, "", seeded());
+            let is_rival = owned.is_rival_secret("file:key", value);
+            (is_rival, owned.deploy_secret("file:key", value, allowed, &mut run))
+        };
+
+        assert_eq!(deploy("ada", "live", Allowed::NONE), (false, true));
+        assert_eq!(deploy("bob", "dev", Allowed::NONE), (true, false));
+        assert_eq!(deploy("bob", "dev", Allowed::NONE), (false, false));
+        assert_eq!(deploy("ada", "rotated", Allowed::NONE), (false, true));
+        assert_eq!(deploy("job1", "rotated", Allowed::NONE), (false, true));
+        assert_eq!(
+            deploy("job2", "newest", Allowed::from_iter([Hazard::ReplacedSecret])),
+            (true, true)
+        );
     }
 
     #[test]

@@ -16,14 +16,17 @@ fn a_group_has_a_name_a_budget_and_a_claim_that_it_can_write_to_and_that_grows()
                 "lock_images = false\nstorage_class = '{class}'\nvolume_size = '{size}'\n[volume.data]\nname = 'data'\n\
              [service.web]\ndomains = ['shop.test']\n[group.web]\n{POD}\nboot.user = '1000'\nboot.volumes = ['data:/data']\n\
              boot.ports.http = 8000\nboot.command = ['sh', '-ec', 'echo page >/data/index.html; exec httpd -f -p 8000 -h /data']\n\
-             placement.spread = 'host'\nkubernetes.disruption_budget = 1\n"
+             placement.spread = 'host'\nkubernetes.disruption_budget = 1\npolicy.probes.readiness.http = '/'\n"
             )
         };
         let object = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
             "metadata": {"name": class}, "provisioner": "kubernetes.io/no-provisioner"});
         cluster.feed("create -f -", &object.to_string());
         cluster.add_disk("data");
-        let world = world(&file("1Gi"));
+        let world = world(&file("1Gi").replace("policy.probes.readiness.http = '/'", ""));
+        let refused = world.expect(71, &["up", "-d", "--yes"]);
+        assert!(refused.next().contains("--allow unjudged-release"), "{refused:?}");
+        write(&world, &file("1Gi"));
         world.expect(0, &["up", "-d", "--yes"]);
         let pod = cluster.pod("web-0");
         assert_eq!(

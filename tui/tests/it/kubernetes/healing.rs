@@ -9,6 +9,9 @@ use crate::support::world::{until, until_true};
 
 /// A web server that exits with 3 once `/tmp/crash` exists.
 pub(super) fn site(page: &str, keys: &str) -> String {
+    let has_probe = keys.contains("probes.readiness");
+    let probe =
+        if has_probe { "" } else { "policy.probes.readiness = { tcp = 'http', interval = '1s' }" };
     format!(
         r#"lock_images = false
 list_interval = "2s"
@@ -21,6 +24,7 @@ boot.ports = {{ http = 8080 }}
 boot.command = ["sh", "-c", "echo {page} >/tmp/index.html; httpd -p 8080 -h /tmp; until [ -e /tmp/crash ]; do sleep 0.2; done; killall httpd; echo last words; exit 3"]
 boot.stop_grace = "1s"
 policy.update = {{ observation = "0s", on_failure = "rollback" }}
+{probe}
 {keys}
 "#
     )

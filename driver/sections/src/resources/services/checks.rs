@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
 use reconciler_core::{
     desired::{GroupKind, Probe, ServiceSpec},
+    hazard::Hazard,
     reconcile::MAX_ERRORS,
     time::Millis,
 };
@@ -33,6 +35,7 @@ pub(super) fn judge_traffic(
     group: &mut ParsedGroup<'_>,
     services: &[&ServiceSpec],
     providers: &Providers,
+    out: &mut Report,
 ) {
     let has_domains = services.iter().any(|service| service.http.is_some());
     let is_job = group.group.policy.kind == GroupKind::Job;
@@ -43,6 +46,7 @@ pub(super) fn judge_traffic(
     // The requests of a cluster's Ingress pass no gateway.
     let mut declared = group.rules.providers.iter().filter_map(|name| providers.valid.get(name));
     if declared.all(|provider| provider.kind == "kubernetes") {
+        require_probe(group, out);
         return;
     }
 
@@ -53,4 +57,21 @@ pub(super) fn judge_traffic(
         update.observation =
             JUDGED_OBSERVATION.min(Millis::new(update.progress_deadline.get() / 2));
     }
+}
+
+/// An open port says nothing about the pages, so a release that answers only 500 would count as deployed.
+fn require_probe(group: &ParsedGroup<'_>, out: &mut Report) {
+    let readiness = group.group.policy.probes.readiness.as_deref();
+    if !readiness.is_some_and(Probe::is_of_served_port) {
+        return;
+    }
+
+    let name = &group.group.group;
+    let message = format!(
+        "nothing would notice that the pages of `{name}` fail, because Levelhead does not see the \
+         requests of a cluster's Ingress"
+    );
+    let hint = format!("add `policy.probes.readiness = {{ http = \"/\" }}` to [group.{name}]");
+    let problem = Diagnostic::new(group.table(&["boot"]).span.clone(), message).hint(hint);
+    out.refuse_group(name, Hazard::UnjudgedRelease, problem);
 }

@@ -64,7 +64,7 @@ pub(crate) fn read<'d>(
         let all = services.iter().map(|(_, service)| service);
         let own: Vec<_> = all.filter(|service| service.group == group.group.group).collect();
         checks::probe_port(group, &own);
-        checks::judge_traffic(group, &own, file.providers);
+        checks::judge_traffic(group, &own, file.providers, out);
         if file.version == FileVersion::V2 {
             surge::apply(group, &own, others, out);
         }
@@ -128,7 +128,8 @@ fn check_max_errors(
             format!("`{key}` has no effect, because no service of `{name}` has `domains`");
         let hint = "give its service `domains`, set `max_errors` and list it in the `after` of a \
                     group that has them, or remove the key";
-        out.warn(Diagnostic::new(span_of(&update, key), message).hint(hint));
+        let problem = Diagnostic::new(span_of(&update, key), message).hint(hint);
+        out.refuse_group(name, Hazard::IgnoredKey, problem);
     }
 }
 

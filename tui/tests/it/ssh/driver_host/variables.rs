@@ -399,4 +399,13 @@ fn the_secret_of_a_failed_migration_does_not_reach_the_next_deploy() {
     ada.expect(72, "echo bad-5c1d >token; echo 2 >app/version; levelhead up -d --yes");
     bob.expect(0, "rm token; echo 3 >app/version; levelhead up -d --yes");
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
+
+    let eve = bob.copy_for("eve");
+    eve.write("token", "dev-9b2e");
+    assert_has(
+        &eve.expect(71, "levelhead up --yes").err,
+        &["file:token", "--allow replaced-secret"],
+    );
+    eve.expect(0, "echo 4 >app/version; levelhead up --yes --allow changed-variable");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
 }
