@@ -220,8 +220,8 @@ fn full_gpu_unused(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         sim.coverage.count_if(is_known);
 
         let has_gpu = |node: &NodeRecord| !node.spec.assigned_gpus().is_empty();
-        let had_gpu = before.and_then(|old| old.of_attempt(node.attempt)).is_some_and(has_gpu);
-        unless(is_known && has_gpu(node) && !had_gpu, || {
+        let was_admitted = before.and_then(|old| old.of_attempt(node.attempt)).is_some_and(has_gpu);
+        unless(is_known && has_gpu(node) && !was_admitted, || {
             format!("{slot} gets a GPU that has been full since {since}")
         })
     })
