@@ -176,11 +176,11 @@ class AppleContainer(Mac):
         (pid_file,) = self.home.glob("containers/*/pid")
         return pid_file.parent
 
-    def crash(self, code=0):
+    def crash(self):
         before = self.attempts()["web-0"]
         os.kill(int((self.running() / "pid").read_text()), signal.SIGKILL)
         self.until(lambda: self.attempts().get("web-0", before) != before)
-        self.sh("levelhead wait", code)
+        self.sh("levelhead wait")
         self.assert_serves()
 
     def assert_nothing_is_left(self):
@@ -229,8 +229,8 @@ class AppleContainer(Mac):
         self.sh("levelhead up -d --yes")
         self.assertEqual(self.running(), survivor)
 
-        # A second death so soon after the deploy counts against its release.
-        self.crash(72)
+        # Without its waiter the exit status is unknown, so this death does not count against the release.
+        self.crash()
         self.sh("levelhead down --yes")
         self.assert_nothing_is_left()
 
