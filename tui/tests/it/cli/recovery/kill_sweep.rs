@@ -180,7 +180,10 @@ fn killed_updates_and_rollbacks_lose_nothing() {
         }
         back += 1;
         if open(&world).is_some() {
-            world.expect(0, &["recovery", "resume", &id, "--yes", "--file", "FILE"]);
+            let resumed = world.run(&["recovery", "resume", &id, "--yes", "--file", "FILE"]);
+            // A rollback with no step left may end before its plan is confirmed.
+            let has_ended = resumed.err.contains("is not open");
+            assert!(resumed.code == 0 || has_ended, "point {point}: {resumed:?}");
         }
         assert_eq!(shown()["status"], "compensated", "point {point}: {}", shown());
         assert_eq!(runs(&world), format!("8639{old}"), "point {point}");
